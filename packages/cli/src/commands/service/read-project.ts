@@ -34,7 +34,7 @@ export function readProject(
   if (findDockerfile(directory)) {
     const stages = peekDockerfile({ directory }).split(/^\s*FROM\s/im);
     const port = stages.map((stage) => DOCKERFILE_PORT.exec(stage)?.[1]).findLast(Boolean);
-    return { kind: "dockerfile", command: given, args: given, port };
+    return { kind: "dockerfile", command: given, args: given, port, isStack: false };
   }
   const read = (name: string) => readTextFile(join(directory, name));
   const what = `run ${directory}`;

@@ -14,7 +14,10 @@ export function describeOtherSource(
   const source = findSource(current);
   if (source === findSource(next)) return undefined;
   const origin = source === undefined ? "may come from another directory" : `comes from ${source}`;
-  return `Warning: --watch replaces ${current.Name}, which ${origin}. To run both, use another --name.`;
+  return (
+    `Warning: --watch replaces ${current.Name}, which ${origin}. ` +
+    "To run both, use another --name."
+  );
 }
 
 function findSource({ Labels, TaskTemplate }: ApiServiceSpec): string | undefined {
@@ -31,5 +34,8 @@ export function describeDroppedVariables(
     (TaskTemplate?.ContainerSpec?.Env ?? []).map(getVariableName);
   const dropped = listNames(current).filter((name) => !listNames(next).includes(name));
   if (dropped.length === 0) return undefined;
-  return `Warning: this unsets ${dropped.join(", ")}. To keep a variable, repeat its -e or --env-file.`;
+  return (
+    `Warning: this unsets ${dropped.join(", ")}. ` +
+    "To keep a variable, repeat its -e or --env-file."
+  );
 }

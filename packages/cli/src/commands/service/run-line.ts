@@ -13,6 +13,12 @@ export interface RunLine {
   readonly isLogged: boolean;
 }
 
+/** Options that `skein run DIRECTORY` adds, and a line to append to its notice. */
+export interface RunAddition {
+  readonly options: readonly string[];
+  readonly note: string;
+}
+
 /** `command` is the end of `argv`. */
 export function parseRunLine(
   argv: readonly string[],

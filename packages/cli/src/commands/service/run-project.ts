@@ -11,7 +11,7 @@ import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { CommandError, findLocalCluster, orFail, printNotice } from "../shared/target.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
 import { readProject, STATIC_SERVER_PATH } from "./read-project.ts";
-import { formatRunOptions, parseRunLine, type RunLine } from "./run-line.ts";
+import { formatRunOptions, parseRunLine, type RunAddition, type RunLine } from "./run-line.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { isProgramHere } from "./workdir.ts";
 import { planWritableCopy, type WritableFlags } from "./writable.ts";
@@ -71,16 +71,10 @@ export function planProjectRun(
   const folder = basename(resolve(directory));
   // Directories without a Latin letter in their names must not share one service.
   const name = deriveNameFromDirectory(directory, derivePathName("", folder));
-  const added = flags.name === undefined ? ["--name", name] : [];
-  let notes = "";
-  if (!REACH_FLAGS.some((flag) => flag in flags) && !flags.mode?.endsWith("Job")) {
-    const target = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
-    // Only the user opens a port to a network: on a remote cluster, or on a machine that joins.
-    if (target && isLocal) added.push("-p", `127.0.0.1::${target}`);
-    else if (target && kind !== "dockerfile") added.push("-e", `PORT=${target}`);
-    if (!target || !isLocal)
-      notes += `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`;
-  }
+  const reach = planPort(line, flags, { port, kind, isLocal });
+  const added = [...(flags.name === undefined ? ["--name", name] : []), ...reach.options];
+  let notes = reach.note;
+
   const format = (words: readonly string[]): string =>
     `skein ${formatRunOptions(line)} ${words.map(quoteWord).join(" ")}`;
   const isImage = kind === "dockerfile" || kind === "node";
@@ -90,6 +84,7 @@ export function planProjectRun(
   const bundled = [...added, ...(copy?.options ?? []), "--bundle", directory, "--", ...command];
   const built = [...added, "--build", directory, ...(args.length > 0 ? ["--", ...args] : [])];
   const words = isImage ? built : bundled;
+
   const compose = line.command.length === 0 && DEFAULT_COMPOSE_FILES.find(has);
   const cd = directory === "." ? "" : `cd ${shellQuote(directory)} && `;
   if (compose || isStack) {
@@ -116,6 +111,7 @@ export function planProjectRun(
         `Run: ${cd}npm install && npx vite build && ${format([...added, "./dist"])}`,
     );
   }
+
   if (kind === "node" && has(".env"))
     notes += "\nThe image leaves out .env. Pass its values with --env-file or --secret.";
   return {
@@ -125,6 +121,23 @@ export function planProjectRun(
       kind === "node"
         ? `\nWithout an image, install and build here, then run: ${format(bundled)}`
         : "",
+  };
+}
+
+/** Only the user opens a port to a network: on a remote cluster, or on a machine that joins. */
+function planPort(
+  line: RunLine,
+  flags: RunFlags,
+  { port, kind, isLocal }: { port: string | undefined; kind: string; isLocal: boolean },
+): RunAddition {
+  if (REACH_FLAGS.some((flag) => flag in flags) || flags.mode?.endsWith("Job"))
+    return { options: [], note: "" };
+
+  const target = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
+  if (target && isLocal) return { options: ["-p", `127.0.0.1::${target}`], note: "" };
+  return {
+    options: target && kind !== "dockerfile" ? ["-e", `PORT=${target}`] : [],
+    note: `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`,
   };
 }
 

@@ -68,8 +68,8 @@ export function addRunCommand(program: SkeinCommand): void {
     .summary("Run a project or a program as a service")
     .description(
       "Run a program from the current directory as a service. " +
-        "Given a directory, run its project by its Dockerfile, Procfile, package.json or index.html. " +
-        "To run a container image, use skein service create.",
+        "Given a directory, run its project by its Dockerfile, Procfile, package.json " +
+        "or index.html. To run a container image, use skein service create.",
     )
     .option("--name <name>", "Service name")
     .option("--update", "Update the service if it already exists")

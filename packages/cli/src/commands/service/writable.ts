@@ -5,6 +5,7 @@ import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { encodeFileName } from "@skein/common/system/fs/file-names";
 import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "../../stack/project-paths/limits.ts";
 import { listPaths } from "../../stack/project-paths/scan.ts";
+import type { RunAddition } from "./run-line.ts";
 
 export interface WritableFlags {
   readonly readOnly?: boolean;
@@ -13,12 +14,12 @@ export interface WritableFlags {
 
 const OPTION = ["--container-label", "skein.writable=true"];
 
-/** Returns the options to add, and a line to append to the notice. */
+/** `isRequired`: the project cannot start without a copy, so its size does not count. */
 export function planWritableCopy(
   directory: string,
   { readOnly, containerLabel = [] }: WritableFlags,
   isRequired: boolean,
-): { readonly options: readonly string[]; readonly note: string } {
+): RunAddition {
   const hasUserDecided =
     readOnly || containerLabel.some((label) => label.startsWith("skein.writable="));
   if (hasUserDecided) return { options: [], note: "" };
