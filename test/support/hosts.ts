@@ -41,7 +41,7 @@ export const HOST_CHECKOUT = "/run/host/checkout";
 export const COPY_SKEIN = `set -e
   mkdir ~/checkout
   (cd ${HOST_CHECKOUT} && tar -c --exclude dist/types --exclude '*.map' package.json LICENSE \\
-    examples/hello packages/*/{package.json,dist} packages/{cli/bin,worker/preload}) |
+    examples/{hello,leader} packages/*/{package.json,dist} packages/{cli/bin,worker/preload}) |
     tar -x -C ~/checkout
   cp "$(command -v node)" ~`;
 
