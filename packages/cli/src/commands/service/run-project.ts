@@ -73,14 +73,13 @@ export function planProjectRun(
   const name = deriveNameFromDirectory(directory, derivePathName("", folder));
   const reach = planPort(line, flags, { port, kind, isLocal });
   const added = [...(flags.name === undefined ? ["--name", name] : []), ...reach.options];
-  let notes = reach.note;
 
   const format = (words: readonly string[]): string =>
     `skein ${formatRunOptions(line)} ${words.map(quoteWord).join(" ")}`;
   const isImage = kind === "dockerfile" || kind === "node";
   const mayWrite = kind !== "dockerfile" && kind !== "static";
   const copy = mayWrite ? planWritableCopy(directory, flags, kind === "vite") : undefined;
-  if (copy && !isImage) notes += copy.note;
+  let notes = reach.note + (copy && !isImage ? copy.note : "");
   const bundled = [...added, ...(copy?.options ?? []), "--bundle", directory, "--", ...command];
   const built = [...added, "--build", directory, ...(args.length > 0 ? ["--", ...args] : [])];
   const words = isImage ? built : bundled;
@@ -89,8 +88,7 @@ export function planProjectRun(
   const cd = directory === "." ? "" : `cd ${shellQuote(directory)} && `;
   if (compose || isStack) {
     const convert = compose ? "" : "skein import Procfile -o compose.yml && ";
-    const isNamed =
-      compose && /^name:/m.test(orFail(readTextFile(join(directory, compose)), "run the project"));
+    const isNamed = compose && hasStackName(join(directory, compose));
     const stack = !isNamed && validateStackName(folder) ? ` ${name.toLowerCase()}` : "";
     throw new CommandError(
       `Cannot run ${directory}: its ${compose || "Procfile"} describes a stack, not one service\n` +
@@ -114,13 +112,11 @@ export function planProjectRun(
 
   if (kind === "node" && has(".env"))
     notes += "\nThe image leaves out .env. Pass its values with --env-file or --secret.";
+  const withoutImage = `\nWithout an image, install and build here, then run: ${format(bundled)}`;
   return {
     words: [...line.options, ...words],
     notice: `Running: ${format(words)}${notes}`,
-    fallback:
-      kind === "node"
-        ? `\nWithout an image, install and build here, then run: ${format(bundled)}`
-        : "",
+    fallback: kind === "node" ? withoutImage : "",
   };
 }
 
@@ -139,6 +135,10 @@ function planPort(
     options: target && kind !== "dockerfile" ? ["-e", `PORT=${target}`] : [],
     note: `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`,
   };
+}
+
+function hasStackName(composeFile: string): boolean {
+  return /^name:/m.test(orFail(readTextFile(composeFile), "run the project"));
 }
 
 function quoteWord(word: string): string {
