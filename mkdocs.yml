@@ -60,6 +60,7 @@ nav:
       - guides/migrating-from-swarm.md
       - guides/dashboard.md
       - guides/local-cluster.md
+      - guides/chaos.md
       - guides/fault-injection.md
       - guides/replay.md
       - guides/testing.md

@@ -97,6 +97,7 @@ const QUICK: readonly Definition[] = [
 const ONLY_LONG = [
   "test/cli/follower.test.ts", // test/contract/engine-api-leader.test.ts, and test/chaos
   "test/cli/full/cdn-guide.test.ts", // test/integration/ingress-proxies.test.ts
+  "test/cli/full/chaos-apps.test.ts", // test/cli/chaos.test.ts
   "test/cli/full/database.test.ts", // test/failures/volumes.test.ts, and test/production
   "test/cli/full/failures.test.ts", // the main job, and test/cli/dashboard.test.ts
   "test/cli/full/library.test.ts", // the library's example in the main job

@@ -16,6 +16,7 @@ const MODULES: readonly (readonly [commands: readonly string[], add: AddCommands
     ["dashboard", "learn"],
     async (to) => (await import("./dashboard/command.ts")).addDashboardCommand(to),
   ],
+  [["chaos"], async (to) => (await import("./commands/chaos/chaos.ts")).addChaosCommand(to)],
   [["demo"], async (to) => (await import("./commands/local/demo.ts")).addDemoCommand(to)],
   [
     ["service ls", "service ps", "ls", "ps"],

@@ -74,6 +74,8 @@ export interface TestCluster extends SkeinClient {
   slow(nodes: string | readonly string[], options: SlowOptions): Promise<void>;
   /** Ends all cuts and delays. */
   heal(): Promise<void>;
+  /** Runs `skein chaos` on a service or stack. Throws only if it cannot run: assert `passed`. */
+  chaos(name: string, options?: ChaosOptions): Promise<ChaosReport>;
   /** Calls `check` until its result is truthy, for `timeoutMs` (30 s). It may throw meanwhile. */
   until<T>(check: () => T | Promise<T>, options?: WaitOptions): Promise<Truthy<T>>;
   /** Runs any `skein` command against this cluster, and returns what it printed. */
@@ -108,6 +110,38 @@ export interface SlowOptions {
   readonly diskMs?: number;
   /** Delays what the node sends to other nodes, and so each round trip. At most 5,000. */
   readonly linkMs?: number;
+}
+
+export interface ChaosOptions {
+  /** A shell command to repeat instead of requests to the published port. */
+  readonly check?: string;
+  readonly maxOutageMs?: number;
+  /** One fault, such as `cut-node` or `cut-node:web`. */
+  readonly only?: string;
+  /** The time to recover from a fault. Default: 60,000. */
+  readonly timeoutMs?: number;
+}
+
+export interface ChaosReport {
+  readonly passed: boolean;
+  readonly faults: readonly ChaosRow[];
+  readonly notices: readonly string[];
+}
+
+/** A skipped fault has only `fault`, `result` and `cause`. */
+export interface ChaosRow {
+  readonly fault: string;
+  readonly result: "recovered" | "outage-too-long" | "not-recovered" | "skipped";
+  /** The task, node or service that was hit. */
+  readonly target?: string;
+  readonly requests?: number;
+  readonly failed?: number;
+  /** The longest outage. */
+  readonly outageMs?: number;
+  readonly lastError?: string;
+  readonly cause?: string;
+  /** The command that injects only this fault. */
+  readonly repeat?: string;
 }
 
 export interface WaitOptions {

@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { connectApi } from "../commands/shared/requests.ts";
 import { getClusterSocketPath } from "../local/paths.ts";
 import { isClusterDirectory, resolveSocketDirectory } from "../local/state-directory.ts";
+import { runChaos } from "./chaos.ts";
 import { createTypedClient } from "./client.ts";
 import { ClusterCommandRunner } from "./cluster-command.ts";
 import type {
@@ -53,6 +54,7 @@ export async function startTestCluster(
     cut: (...nodes) => act("partition", ...nodes, "/", "rest"),
     slow: (nodes, options) => act("slow", ...[nodes].flat(), ...slowFlags(options)),
     heal: () => act("heal"),
+    chaos: (name, options) => runChaos(command, name, options),
     until: waitUntilTruthy,
     skein: (...args) => command.output(args),
     stop,

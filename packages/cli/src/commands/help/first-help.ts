@@ -22,7 +22,7 @@ Services:
   service            Create a service from a container image, and more
 
 Failures, on a local cluster:
-  demo, learn        Watch a failover, or run guided experiments
+  chaos, demo, learn Test your app, watch a failover, or run guided experiments
   kill, start        Crash a node, and start it again
 
 More help: skein help --all, or skein COMMAND --help for examples

@@ -9,7 +9,8 @@ const COMMAND_GROUPS: Readonly<Record<string, string>> = {
   "Troubleshooting:": "doctor alert explain timeline top gossip audit incident replay",
   "Servers and backups:":
     "join leave install uninstall swarm upgrade machine system context backup restore force-new-cluster",
-  "Fault injection (local cluster):": "demo learn load kill start pause resume partition slow heal",
+  "Fault injection (local cluster):":
+    "chaos demo learn load kill start pause resume partition slow heal",
   "Other commands:": "env completion version help",
 };
 const COMMAND_ORDER = Object.values(COMMAND_GROUPS).flatMap((names) => names.split(" "));

@@ -7,23 +7,21 @@ import { dirname } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { ApiTask } from "@skein/common/api/objects";
-import { pollUntil } from "@skein/common/system/poll";
-import { killProcess } from "@skein/common/system/process/kill";
-import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { REQUEST_RETRY_PAUSE_MS } from "../../limits.ts";
 import type { LocalClusterNode } from "../../local/cluster-file.ts";
-import { isManager } from "../../local/node-state.ts";
 import { startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { plural } from "../../output/text.ts";
+import { pollCluster, runInterruptibly, withFault } from "../chaos/inject.ts";
+import { findHazard, type PlannedFault, planFault } from "../chaos/plan.ts";
+import { type ChaosCluster, fetchChaosView } from "../chaos/view.ts";
 import { createServiceSpec, ensureObjectAt } from "../service/spec.ts";
 import { waitForService } from "../service/wait.ts";
 import { chooseTaskUser } from "../service/workdir.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parsePortFlag } from "../shared/flag-parsers.ts";
-import { callApi, callRoute, connectApi, isLeaderNode, listTasks } from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, listTasks } from "../shared/requests.ts";
 import {
   CommandError,
   colours,
@@ -55,17 +53,15 @@ export function addDemoCommand(program: SkeinCommand): void {
     .subcommand("demo", "Demonstrate failover under load")
     .option("-p, --publish <port>", "Port to publish (default: 8800)", parsePortFlag)
     .examples("skein demo", "skein demo --publish 9000")
-    .run(demo);
+    .run((flags: DemoFlags) => runInterruptibly((signal) => demo(flags, signal)));
 }
 
-interface Demo {
-  readonly api: ApiClient;
-  readonly stateDir: string;
+interface Demo extends ChaosCluster {
   readonly port: number;
   readonly log: (line: string) => void;
 }
 
-async function demo(flags: DemoFlags): Promise<void> {
+async function demo(flags: DemoFlags, signal: AbortSignal): Promise<void> {
   const stateDir = resolveStateDir(flags, WHAT);
   const log = (line: string): void => {
     if (flags.json !== true) printText(line);
@@ -73,14 +69,15 @@ async function demo(flags: DemoFlags): Promise<void> {
   const it: Demo = {
     api: await connectApi(flags, WHAT),
     stateDir,
+    what: WHAT,
+    signal,
     port: flags.publish ?? 8800,
     log,
   };
   const step = (number: number, text: string): void => log(`${colours.bold(`${number}.`)} ${text}`);
   checkSize(it);
   await startAll(it);
-  await checkMajority(it);
-  await removePrevious(it.api);
+  await removePrevious(it);
   let load: LoadTest | undefined;
   try {
     step(1, `${REPLICAS} replicas of examples/hello on port ${it.port} of every node`);
@@ -91,9 +88,9 @@ async function demo(flags: DemoFlags): Promise<void> {
     step(2, "20 requests a second from now on; kill -9 of the leader's manager process");
     const leaderMs = await killManager(it);
     await sleep(SETTLE_MS);
-    step(3, "kill -9 of a worker process that runs a replica");
+    step(3, "kill -9 of a worker that runs a replica");
     const workerMs = await killWorker(it);
-    step(4, "restart both");
+    step(4, "both run again");
     await startAll(it);
     await sleep(LOAD_TAIL_MS);
     const { ok, retried, failed } = await load.stop();
@@ -117,20 +114,7 @@ function checkSize({ stateDir }: Demo): void {
   const nodes = localNodes(stateDir);
   const managers = nodes.filter((node) => node.role === "manager").length;
   if (managers >= 3 && nodes.length - managers >= 2) return;
-  throw new CommandError(
-    `Cannot ${WHAT}: it kills a manager and a worker, so it needs 3 managers and 2 workers\n` +
-      "Run: skein up --cluster demo --detach && skein demo --cluster demo",
-  );
-}
-
-/** All local managers run by now, but those on other machines may not. */
-async function checkMajority({ api }: Demo): Promise<void> {
-  const managers = (await callRoute(api, "GET /nodes", WHAT)).filter((node) => node.ManagerStatus);
-  const left = managers.filter((node) => node.Status.State === "ready").length - 1;
-  if (left * 2 > managers.length) return;
-  throw new CommandError(
-    `Cannot ${WHAT}: it kills a manager, and too few others are running\nRun: skein status`,
-  );
+  throw createHazardError("it kills a manager and a worker, so it needs 3 managers and 2 workers");
 }
 
 function localNodes(stateDir: string): readonly LocalClusterNode[] {
@@ -138,14 +122,15 @@ function localNodes(stateDir: string): readonly LocalClusterNode[] {
 }
 
 /** Restarts nodes that an earlier run or an experiment killed, and waits until all are ready. */
-async function startAll({ api, stateDir }: Demo): Promise<void> {
+async function startAll(it: Demo): Promise<void> {
+  const { api, stateDir } = it;
   const nodes = localNodes(stateDir);
   for (const node of nodes) {
     const processes = node.role === "manager" ? 2 : 1;
     if (listLiveNodePids(stateDir, node).length === processes) continue;
     orFail(await startNode({ stateDir, node }), `${WHAT}: start ${node.name}`);
   }
-  await waitUntil("all nodes to be ready", async () => {
+  await waitUntil(it, "all nodes to be ready", async () => {
     const found = await tryCallRoute(api, "GET /nodes");
     const ready = found.ok ? found.value.filter((node) => node.Status.State === "ready") : [];
     return nodes.every(({ id }) => ready.some(({ ID }) => ID === id));
@@ -175,73 +160,68 @@ async function deploy({ api, stateDir, port: published }: Demo): Promise<void> {
 }
 
 /** Removes an earlier run's service and waits for its tasks, which hold the port. */
-async function removePrevious(api: ApiClient): Promise<void> {
+async function removePrevious(it: Demo): Promise<void> {
+  const { api } = it;
   const path = `/services/${SERVICE}`;
   const previous = await tryCallRoute(api, "GET /services/{id}", { id: SERVICE });
   if (!previous.ok) return;
   if (!previous.value.Spec.TaskTemplate?.ContainerSpec?.Dir?.endsWith("/examples/hello")) {
-    throw new CommandError(
-      `Cannot ${WHAT}: you have a service named ${SERVICE}, which the demo would replace\n` +
-        "Run: skein up --cluster demo --detach && skein demo --cluster demo",
-    );
+    throw createHazardError(`you have a service named ${SERVICE}, which the demo would replace`);
   }
   await callApi(api, { method: "DELETE", path }, WHAT);
   const id = previous.value.ID;
-  await waitUntil("the previous demo's tasks to stop", async () => {
+  await waitUntil(it, "the previous demo's tasks to stop", async () => {
     const tasks = await listTasks(api, [], WHAT);
     return !tasks.some((task) => task.ServiceID === id);
   });
 }
 
 /** Returns the time of the failover. If the leader is on another machine, kills a follower. */
-async function killManager({ api, stateDir, log }: Demo): Promise<number | undefined> {
-  const leader = (await callRoute(api, "GET /nodes", "find the leader")).find(isLeaderNode);
-  const managers = localNodes(stateDir).filter(isManager);
-  const local = managers.find(({ id }) => id === leader?.ID);
-  if (leader && !local)
-    log(explainJoinedNode("kill", leader.Description.Hostname).replace(/^/gm, "   "));
-  const killed = kill(stateDir, (local ?? managers[0])?.id, "manager");
-  const since = performance.now();
-  const name = `demo-${Math.round(since)}-${process.pid}`;
-  const body = { Name: name, Data: "ZGVtbw==" };
-  await waitUntil("a leader to accept a write", async () => {
+async function killManager(it: Demo): Promise<number | undefined> {
+  const { api, log } = it;
+  const view = await fetchChaosView(it);
+  const leader = view.nodes.find(({ manager }) => manager === "leader");
+  const isLocal = leader?.isLocal;
+  if (leader && !isLocal) log(explainJoinedNode("kill", leader.name).replace(/^/gm, "   "));
+  const victim = isLocal ? leader : view.nodes.find((node) => node.isLocal && node.manager);
+  const fault = {
+    kind: "kill-leader",
+    service: "",
+    target: victim?.name ?? "",
+    tasks: [],
+  } as const;
+  const hazard = findHazard(fault, view);
+  if (hazard) throw createHazardError(hazard);
+
+  const body = { Name: `demo-${Date.now()}-${process.pid}`, Data: "ZGVtbw==" };
+  const ms = await timeRecovery(it, fault, "a leader to accept a write", async () => {
     const response = await api.call({ method: "POST", path: "/configs/create", body });
     return response.ok || response.error.status === 409;
   });
-  const ms = Math.round(performance.now() - since);
-  await api.call({ method: "DELETE", path: `/configs/${name}` });
-  const result = local ? "killed; a new leader" : "killed instead, a follower; the leader";
-  log(`   ${killed} ${result} accepted a write after ${ms} ms`);
-  return local && ms;
+  await api.call({ method: "DELETE", path: `/configs/${body.Name}` });
+  const result = isLocal ? "killed; a new leader" : "killed instead, a follower; the leader";
+  log(`   ${fault.target} ${result} accepted a write after ${ms} ms`);
+  return isLocal ? ms : undefined;
 }
 
-async function killWorker({ api, stateDir, log }: Demo): Promise<number> {
-  const running = async (): Promise<readonly ApiTask[]> => {
-    const filters = [`service=${SERVICE}`, "desired-state=running"];
-    const tasks = await listTasks(api, filters, WHAT);
-    return tasks.filter((task) => task.Status.State === "running");
-  };
-  const victim = (await running())[0]?.NodeID;
-  const killed = kill(stateDir, victim, "worker");
-  const since = performance.now();
-  await waitUntil("the replicas to be replaced", async () => {
-    const elsewhere = (await running()).filter((task) => task.NodeID !== victim);
-    return elsewhere.length === REPLICAS;
+async function killWorker(it: Demo): Promise<number> {
+  const planned = planFault({ kind: "kill-node", service: SERVICE }, await fetchChaosView(it));
+  if (!planned.ok) throw createHazardError(planned.error);
+
+  const { target, tasks: killed } = planned.value;
+  const ms = await timeRecovery(it, planned.value, "the replicas to be replaced", async () => {
+    const tasks = await listTasks(it.api, [`service=${SERVICE}`, "desired-state=running"], WHAT);
+    const alive = tasks.filter(({ ID }) => killed.every(({ id }) => id !== ID));
+    return alive.filter(({ Status }) => Status.State === "running").length === REPLICAS;
   });
-  const ms = Math.round(performance.now() - since);
-  log(`   ${killed} killed; ${REPLICAS} replicas run elsewhere after ${ms} ms`);
+  it.log(`   ${target} killed; ${REPLICAS} replicas run elsewhere after ${ms} ms`);
   return ms;
 }
 
-/** Sends SIGKILL to one process without telling the cluster. */
-function kill(stateDir: string, nodeId: string | undefined, kind: "manager" | "worker"): string {
-  const node = localNodes(stateDir).find((candidate) => candidate.id === nodeId);
-  const pid = node?.pids[kind];
-  if (node === undefined || pid === undefined) {
-    throw new CommandError(`Cannot ${WHAT}: the ${kind} process to kill is not on this machine`);
-  }
-  killProcess(pid, "SIGKILL");
-  return `${node.name} (pid ${pid})`;
+function createHazardError(reason: string): CommandError {
+  return new CommandError(
+    `Cannot ${WHAT}: ${reason}\nRun: skein up --cluster demo --detach && skein demo --cluster demo`,
+  );
 }
 
 async function fetchFirstLine(url: URL): Promise<string> {
@@ -250,9 +230,22 @@ async function fetchFirstLine(url: URL): Promise<string> {
   return (await readText(response)).trim().split("\n")[0] ?? "";
 }
 
-async function waitUntil(what: string, done: () => Promise<boolean>): Promise<void> {
-  const intervalMs = REQUEST_RETRY_PAUSE_MS / 5;
-  if (await pollUntil(done, { timeoutMs: DEMO_STEP_MS, intervalMs })) return;
+/** Returns the time from the fault until `done`, and undoes the fault. */
+function timeRecovery(
+  it: Demo,
+  fault: PlannedFault,
+  what: string,
+  done: () => Promise<boolean>,
+): Promise<number> {
+  const since = performance.now();
+  return withFault(it, fault, async () => {
+    await waitUntil(it, what, done);
+    return Math.round(performance.now() - since);
+  });
+}
+
+async function waitUntil(it: Demo, what: string, done: () => Promise<boolean>): Promise<void> {
+  if (await pollCluster(it, done, DEMO_STEP_MS, REQUEST_RETRY_PAUSE_MS / 5)) return;
   const seconds = DEMO_STEP_MS / 1000;
   throw new CommandError(
     `Cannot ${WHAT}: timed out after ${seconds} s waiting for ${what}\nRun: skein status`,

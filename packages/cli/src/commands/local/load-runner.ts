@@ -23,10 +23,14 @@ export interface LoadTest {
   stop(): Promise<LoadTestStats>;
 }
 
-export interface LoadTestOptions {
+interface RequestOptions {
   readonly url: URL;
-  readonly perSecond: number;
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface LoadTestOptions extends RequestOptions {
+  readonly perSecond: number;
 }
 
 export function startLoadTest(options: LoadTestOptions): LoadTest {
@@ -35,10 +39,10 @@ export function startLoadTest(options: LoadTestOptions): LoadTest {
   let slowestMs = 0;
   const sendRequest = async (): Promise<void> => {
     const since = performance.now();
-    let status = await fetchStatus(options);
+    let status = await fetchHttpStatus(options);
     if (status === undefined) {
       counts.retried += 1;
-      status = await fetchStatus(options);
+      status = await fetchHttpStatus(options);
     }
     slowestMs = Math.max(slowestMs, performance.now() - since);
     if (status !== undefined && status < 500) counts.ok += 1;
@@ -65,9 +69,13 @@ export function startLoadTest(options: LoadTestOptions): LoadTest {
 }
 
 /** Resolves to undefined if there is no response. */
-function fetchStatus({ url, timeoutMs }: LoadTestOptions): Promise<number | undefined> {
+export function fetchHttpStatus({
+  url,
+  timeoutMs,
+  signal,
+}: RequestOptions): Promise<number | undefined> {
   return new Promise((resolve) => {
-    const call = get(url, { agent: false, timeout: timeoutMs }, (response) => {
+    const call = get(url, { agent: false, timeout: timeoutMs, signal }, (response) => {
       response.resume();
       response.on("end", () => resolve(response.statusCode));
       response.on("error", () => resolve(undefined));

@@ -1,0 +1,117 @@
+/** Injects one fault, and undoes it however the command ends. */
+import { constants } from "node:os";
+import { pollUntil } from "@skein/common/system/poll";
+import { killProcess } from "@skein/common/system/process/kill";
+import { findManagerPid } from "../../local/cluster-file.ts";
+import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
+import { killTask, listRunningTasks, waitForProcessExit } from "../../local/processes.ts";
+import { listJoinedNodes } from "../local/joined-nodes.ts";
+import { callLauncher, loadCluster } from "../local/target-cluster.ts";
+import { applyUpdateFlags } from "../service/service.ts";
+import { updateSpec } from "../shared/requests.ts";
+import { CommandError, orFail, printNotice } from "../shared/target.ts";
+import type { PlannedFault } from "./plan.ts";
+import type { ChaosCluster } from "./view.ts";
+
+interface FaultActions {
+  inject(): Promise<unknown>;
+  /** Absent if the cluster repairs the fault by itself. */
+  undo?(): Promise<unknown>;
+}
+
+/** The fault lasts as long as `observe` runs. */
+export async function withFault<T>(
+  cluster: ChaosCluster,
+  fault: PlannedFault,
+  observe: () => Promise<T>,
+): Promise<T> {
+  cluster.signal.throwIfAborted();
+  const { inject, undo } = createActions(cluster, fault);
+  try {
+    await inject();
+    return await observe();
+  } finally {
+    await undo?.();
+  }
+}
+
+function createActions({ api, stateDir, what }: ChaosCluster, fault: PlannedFault): FaultActions {
+  const { kind, target, tasks } = fault;
+  if (kind === "restart") {
+    const edit = (service: unknown) => applyUpdateFlags(service, { force: true });
+    return { inject: () => updateSpec({ api, kind: "services", name: target, what, edit }) };
+  }
+
+  const orGone = <T>(found: T | undefined): T => {
+    if (found !== undefined) return found;
+    throw new CommandError(`Cannot ${what}: ${target} is no longer running\nRun: skein status`);
+  };
+  const { file } = loadCluster({ stateDir }, what);
+  const node = orGone(file.nodes.find(({ name }) => name === (tasks[0]?.node ?? target)));
+  const local = { stateDir, node };
+  const start = async () => orFail(await startNode(local), `start ${target} again`);
+  switch (kind) {
+    case "kill-task": {
+      const task = listRunningTasks(stateDir, node).find(({ id }) => id === tasks[0]?.id);
+      return { inject: () => killTask(orGone(task)) };
+    }
+    case "kill-node":
+      return { inject: () => killNode(local), undo: start };
+    case "kill-leader": {
+      const pid = orGone(findManagerPid(stateDir, target));
+      const inject = async () => killProcess(pid, "SIGKILL") && waitForProcessExit([pid]);
+      return { inject, undo: start };
+    }
+    case "freeze-node":
+      return {
+        inject: async () => orFail(await pauseNode(local), what),
+        undo: async () => orFail(resumeNode(local), `resume ${target}`),
+      };
+    case "cut-node":
+      return {
+        inject: async () => {
+          const joined = await listJoinedNodes(file);
+          const rest = [...file.nodes, ...joined].flatMap(({ name }) =>
+            name === target ? [] : name,
+          );
+          await callLauncher(stateDir, { do: "cut", groups: [[target], rest], joined }, what);
+        },
+        undo: () => callLauncher(stateDir, { do: "cut", groups: [] }, "heal the network"),
+      };
+  }
+}
+
+/** Turns signals and a closed output into an abort, so that `finally` blocks run before the exit. */
+export async function runInterruptibly(run: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  const controller = new AbortController();
+  const interrupt = (name: NodeJS.Signals): void => {
+    if (controller.signal.aborted) return;
+    process.exitCode = 128 + constants.signals[name];
+    controller.abort();
+    printNotice("Interrupted. Undoing the fault; a rolling restart goes on.");
+  };
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"]) process.on(name, interrupt);
+  for (const stream of [process.stdout, process.stderr]) {
+    stream.removeAllListeners("error").on("error", () => interrupt("SIGPIPE"));
+  }
+
+  try {
+    await run(controller.signal);
+  } catch (error) {
+    if (error !== controller.signal.reason) throw error;
+  }
+}
+
+/** Returns false at the timeout, and throws after an interruption. */
+export function pollCluster(
+  { signal }: ChaosCluster,
+  isDone: () => boolean | Promise<boolean>,
+  timeoutMs: number,
+  intervalMs = 200,
+): Promise<boolean> {
+  const attempt = () => {
+    signal.throwIfAborted();
+    return isDone();
+  };
+  return pollUntil(attempt, { timeoutMs, intervalMs });
+}

@@ -1,0 +1,173 @@
+import type { ApiServiceSpec } from "@skein/common/api/objects";
+import { expect } from "chai";
+import {
+  type ChaosNode,
+  type ChaosTask,
+  type Fault,
+  findRollbackVersion,
+  formatFault,
+  listFaults,
+  planFault,
+} from "./plan.ts";
+import { findTaskRisk } from "./view.ts";
+
+const node = (name: string, more: Partial<ChaosNode> = {}): ChaosNode => ({
+  name,
+  isLocal: true,
+  ...more,
+});
+const task = (name: string, on: string, more: Partial<ChaosTask> = {}): ChaosTask => ({
+  id: name,
+  name,
+  service: name.slice(0, -2),
+  node: on,
+  ...more,
+});
+
+const LEADER = node("m1", { manager: "leader" });
+const FOLLOWERS = ["m2", "m3"].map((name) => node(name, { manager: "reachable" }));
+const WORKERS = [
+  node("w1"),
+  node("w2"),
+  node("box", { hasContainers: true }),
+  node("pi", { isLocal: false }),
+];
+const risk = "has data";
+const WEB = task("web.1", "w1");
+const NODE_FAULTS = ["kill-node", "freeze-node", "cut-node"] as const;
+const SERVICE_FAULTS = ["kill-task", ...NODE_FAULTS, "restart"] as const;
+
+describe("the plan of skein chaos", () => {
+  it("has each fault for each service, and one for the leader", () => {
+    expect(listFaults(["a", "b"]).map(formatFault).join(" ")).to.equal(
+      "kill-task:a kill-task:b kill-node:a kill-node:b freeze-node:a freeze-node:b " +
+        "cut-node:a cut-node:b kill-leader restart:a restart:b",
+    );
+  });
+
+  const noMajority = "the managers have no majority without m1";
+  /** The title, the faults, the tasks, the target or the reason to skip, and the managers. */
+  const cases: [string, readonly Fault["kind"][], ChaosTask[], string, ChaosNode[]?][] = [
+    ["takes the oldest task", ["kill-task"], [task("web.2", "w2"), WEB], "web.2"],
+    ["passes over a blue-green standby", NODE_FAULTS, [WEB, task("web.1", "w2")], "w2"],
+    ["needs a task", SERVICE_FAULTS, [], "web is not running"],
+    ["keeps the service's data", SERVICE_FAULTS, [{ ...WEB, risk }], "web.1 has data"],
+    ["keeps a neighbour's data", NODE_FAULTS, [WEB, task("db.1", "w1", { risk })], "db.1 has data"],
+    ["kills a task beside data", ["kill-task"], [WEB, task("db.1", "w1", { risk })], "web.1"],
+    [
+      "finds a safe node",
+      NODE_FAULTS,
+      [WEB, task("db.1", "w1", { risk }), task("web.2", "w2")],
+      "w2",
+    ],
+    [
+      "keeps the data of an indirect dependent",
+      SERVICE_FAULTS,
+      [
+        WEB,
+        task("b.1", "w2", { risk, dependsOn: ["a"] }),
+        task("a.1", "w2", { dependsOn: ["web"] }),
+      ],
+      "b.1 may fail without its dependency, and has data",
+    ],
+    [
+      "keeps a singleton's data",
+      ["kill-leader"],
+      [task("db.1", "w1", { risk, isSingleton: true })],
+      "db.1 has data",
+    ],
+    ["kills the leader beside data", ["kill-leader"], [task("db.1", "m1", { risk })], "m1"],
+    [
+      "spares a joined machine",
+      SERVICE_FAULTS,
+      [task("web.1", "pi")],
+      "web.1 runs on a joined machine",
+    ],
+    ["takes the local replica", NODE_FAULTS, [task("web.2", "pi"), WEB], "w1"],
+    [
+      "restarts no joined replica",
+      ["restart"],
+      [WEB, task("web.2", "pi")],
+      "web.2 runs on a joined machine",
+    ],
+    [
+      "spares a joined leader",
+      ["kill-leader"],
+      [],
+      "m1 is a joined machine",
+      [{ ...LEADER, isLocal: false }, ...FOLLOWERS],
+    ],
+    [
+      "spares containers",
+      ["kill-node", "freeze-node"],
+      [task("web.1", "box")],
+      "box runs a standalone container",
+    ],
+    [
+      "spares the only manager",
+      [...NODE_FAULTS, "kill-leader"],
+      [task("web.1", "m1")],
+      noMajority,
+      [LEADER],
+    ],
+    ["kills a task on the only manager", ["kill-task"], [task("web.1", "m1")], "web.1", [LEADER]],
+    [
+      "counts reachable managers",
+      ["kill-leader"],
+      [],
+      noMajority,
+      [LEADER, ...FOLLOWERS, node("m4", { manager: "unreachable" })],
+    ],
+  ];
+  for (const [title, kinds, tasks, expected, managers = [LEADER, ...FOLLOWERS]] of cases) {
+    it(title, () => {
+      for (const kind of kinds) {
+        const planned = planFault(
+          { kind, service: "web" },
+          { nodes: [...managers, ...WORKERS], tasks },
+        );
+        expect(planned.ok ? planned.value.target : planned.error, kind).to.equal(expected);
+      }
+    });
+  }
+
+  it("knows which tasks must not end", () => {
+    const mount = (Source?: string) => ({
+      TaskTemplate: { ContainerSpec: { Mounts: [{ Type: "volume", Source }] } },
+    });
+    const specs: [ApiServiceSpec, string][] = [
+      [{}, "safe"],
+      [mount("data"), "safe"],
+      [mount("data-{{.Task.Slot}}"), "safe"],
+      [mount(), "anonymous"],
+      [mount("data-{{.Task.ID}}"), "without the data"],
+      [mount("data-{{ .Node.Hostname }}"), "without the data"],
+      [{ ...mount("data"), Labels: { "skein.placement.volumes": "failover" } }, "without the data"],
+      [{ Mode: { ReplicatedJob: {} } }, "job"],
+      [{ TaskTemplate: { RestartPolicy: { Condition: "none" } } }, "not be restarted"],
+    ];
+    for (const [spec, text] of specs) expect(findTaskRisk(spec, false) ?? "safe").to.include(text);
+    expect(findTaskRisk({}, true)).to.include("VOLUME");
+  });
+
+  it("keeps the version before the last real change", () => {
+    const find = (restarts: number, ...earlier: string[]) => {
+      const paths = [...Array(restarts).fill("TaskTemplate.ForceUpdate"), ...earlier, ""];
+      const found = findRollbackVersion(
+        paths.map((path, at) => ({
+          version: paths.length - at,
+          current: at === 0,
+          changes: path ? [{ path }] : [],
+        })),
+      );
+      return found.ok ? found.value : "skip";
+    };
+    expect([find(0), find(10), find(0, "Env", "Env"), find(8, "Env"), find(9, "Env")]).to.eql([
+      undefined,
+      undefined,
+      2,
+      1,
+      "skip",
+    ]);
+  });
+});

@@ -1,0 +1,150 @@
+/** Decides which faults an app gets, what each of them hits, and which are unsafe. Pure. */
+import type { ServiceVersion } from "@skein/common/api/skein-responses";
+import { fail, ok, type Result } from "@skein/common/result";
+
+const NODE_FAULTS = ["kill-node", "freeze-node", "cut-node"] as const;
+/** The earlier versions that managers keep of a service (`SERVICE_HISTORY_MAX`). */
+const EARLIER_VERSIONS_MAX = 10;
+
+export interface Fault {
+  readonly kind: "kill-task" | (typeof NODE_FAULTS)[number] | "kill-leader" | "restart";
+  /** Empty for the leader. */
+  readonly service: string;
+}
+
+export interface PlannedFault extends Fault {
+  /** The name of the task, node or service. */
+  readonly target: string;
+  /** The tasks that it ends or makes unreachable, of any service. */
+  readonly tasks: readonly ChaosTask[];
+}
+
+export interface ChaosView {
+  readonly nodes: readonly ChaosNode[];
+  /** Those that run or are starting, oldest first. */
+  readonly tasks: readonly ChaosTask[];
+}
+
+export interface ChaosNode {
+  readonly name: string;
+  readonly isLocal: boolean;
+  readonly manager?: "leader" | "reachable" | "unreachable" | "unknown" | undefined;
+  readonly hasContainers?: boolean;
+}
+
+export interface ChaosTask {
+  readonly id: string;
+  readonly name: string;
+  readonly service: string;
+  readonly node: string;
+  /** A named volume, which ties the task to its node. */
+  readonly volume?: string | undefined;
+  readonly isSingleton?: boolean;
+  /** The services in its `depends_on`. */
+  readonly dependsOn?: readonly string[] | undefined;
+  /** Why the task must not end. Continues a sentence that begins with its name. */
+  readonly risk?: string | undefined;
+}
+
+export function listFaults(services: readonly string[]): readonly Fault[] {
+  const forEachService = (kind: Fault["kind"]) => services.map((service) => ({ kind, service }));
+  return [
+    ...forEachService("kill-task"),
+    ...NODE_FAULTS.flatMap(forEachService),
+    { kind: "kill-leader", service: "" },
+    ...forEachService("restart"),
+  ];
+}
+
+export function formatFault({ kind, service }: Fault): string {
+  return service === "" ? kind : `${kind}:${service}`;
+}
+
+export function isNodeFault({ kind }: Fault): boolean {
+  return NODE_FAULTS.some((each) => each === kind);
+}
+
+/**
+ * Picks a safe target, or returns the reason to skip the fault. The oldest task comes first, because
+ * lasting connections have moved to it during the earlier faults.
+ */
+export function planFault(fault: Fault, view: ChaosView): Result<PlannedFault, string> {
+  const candidates = listCandidates(fault, view);
+  const hazards = candidates.map((candidate) => findHazard(candidate, view));
+  const safe = candidates[hazards.indexOf(undefined)];
+  return safe ? ok(safe) : fail(hazards[0] ?? `${fault.service || "the leader"} is not running`);
+}
+
+function listCandidates(fault: Fault, { nodes, tasks }: ChaosView): readonly PlannedFault[] {
+  const own = tasks.filter(({ service }) => service === fault.service);
+  // After a blue-green update, the older task of a slot gets no requests.
+  const serving = own.filter((task) => task === own.findLast(({ name }) => name === task.name));
+  const aim = (target: string, hit: readonly ChaosTask[]) => ({ ...fault, target, tasks: hit });
+  const listTasksOn = (name: string) => tasks.filter(({ node }) => node === name);
+  switch (fault.kind) {
+    case "kill-task":
+      return serving.map((task) => aim(task.name, [task]));
+    case "kill-leader":
+      return nodes.filter(({ manager }) => manager === "leader").map(({ name }) => aim(name, []));
+    case "restart":
+      return own.length === 0 ? [] : [aim(fault.service, own)];
+    default:
+      return serving.map(({ node }) => aim(node, listTasksOn(node)));
+  }
+}
+
+/** Says what the fault would do that cannot be undone, or that is not the app's to survive. */
+export function findHazard(fault: PlannedFault, { nodes, tasks }: ChaosView): string | undefined {
+  const local = nodes.filter(({ isLocal }) => isLocal);
+  const remote = fault.tasks.find((task) => !local.some(({ name }) => name === task.node));
+  if (remote) return `${remote.name} runs on a joined machine`;
+
+  const hitsNode = isNodeFault(fault) || fault.kind === "kill-leader";
+  const node = hitsNode ? local.find(({ name }) => name === fault.target) : undefined;
+  if (hitsNode && !node) return `${fault.target} is a joined machine`;
+
+  const managers = nodes.filter(({ manager }) => manager);
+  const remaining = managers.filter(
+    (other) => other !== node && (other.manager === "leader" || other.manager === "reachable"),
+  );
+  if (node?.manager && remaining.length * 2 <= managers.length) {
+    return `the managers have no majority without ${node.name}`;
+  }
+  if (["kill-node", "freeze-node"].includes(fault.kind) && node?.hasContainers) {
+    return `${node.name} runs a standalone container`;
+  }
+
+  // A singleton's lease may end during an election, wherever it runs.
+  const singletons = node?.manager ? tasks.filter(({ isSingleton }) => isSingleton) : [];
+  const endangered = [...fault.tasks, ...singletons].find(({ risk }) => risk);
+  if (endangered) return `${endangered.name} ${endangered.risk}`;
+
+  const dependent = listDependents(fault.tasks, tasks).find(({ risk }) => risk);
+  return dependent && `${dependent.name} may fail without its dependency, and ${dependent.risk}`;
+}
+
+function listDependents(
+  hit: readonly ChaosTask[],
+  all: readonly ChaosTask[],
+): readonly ChaosTask[] {
+  const found = new Set(hit);
+  for (const { service } of found) {
+    for (const task of all) if (task.dependsOn?.includes(service)) found.add(task);
+  }
+  return [...found];
+}
+
+/**
+ * A restart adds a version. Returns the version before the user's last real change, or the reason
+ * to skip a restart that would drop it. `history` has the newest version first.
+ */
+export function findRollbackVersion(
+  history: readonly ServiceVersion[],
+): Result<number | undefined, string> {
+  const changed = history.findIndex(({ changes }) =>
+    changes.some(({ path }) => !path.endsWith("ForceUpdate")),
+  );
+  const version = changed < 0 ? undefined : history[changed + 1]?.version;
+  if (version === undefined || changed + 1 < EARLIER_VERSIONS_MAX) return ok(version);
+  return fail(`it would drop version ${version} from the history, which a rollback needs`);
+}

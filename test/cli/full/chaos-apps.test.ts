@@ -1,0 +1,88 @@
+/**
+ * `skein chaos` passes a correct app, fails planted bugs, and keeps data.
+ * `SKEIN_CHAOS_RUNS` is the number of runs on the correct app.
+ */
+import { join } from "node:path";
+import type { ChaosReport } from "@skein/cli/library/declarations";
+import { expect } from "chai";
+import { needContainerNetworks } from "../../images/busybox.ts";
+import { findFreePort } from "../../support/free-port.ts";
+import { makeImage } from "../../support/image.ts";
+import { LocalCluster, REPOSITORY } from "../../support/local-cluster.ts";
+
+const RUNS = Number(process.env["SKEIN_CHAOS_RUNS"] ?? 1);
+
+describe("skein chaos on whole apps", function () {
+  this.timeout(600_000 * RUNS);
+  let cluster: LocalCluster;
+  beforeEach(() => {
+    cluster = new LocalCluster("chaos");
+  });
+  afterEach(() => cluster.down());
+
+  async function deploy(BUG: string, DB_REPLICAS: string): Promise<void> {
+    const env = { BUG, DB_REPLICAS, WEB_PORT: `${await findFreePort()}` };
+    const cwd = join(REPOSITORY, "test/fixtures/chaos");
+    await cluster.skeinIn({ cwd, env }, "stack", "deploy", "-c", "compose.yml", "shop");
+  }
+
+  it("passes a correct app", async () => {
+    await cluster.up(3, 3);
+    await deploy("none", "2");
+    for (let run = 1; run <= RUNS; run += 1) {
+      const since = Date.now();
+      const { code, out, err } = await cluster.attempt("chaos", "shop", "--max-outage=8s");
+      console.log(`Run ${run}, ${Math.round((Date.now() - since) / 1000)} s:\n${out}${err}`);
+      expect(out).to.include("11 passed, 0 failed, 0 skipped");
+      expect(code).to.equal(0);
+    }
+  });
+
+  for (const bug of ["never-reconnects", "no-timeout", "caches-address"]) {
+    it(`fails the planted app ${bug}`, async () => {
+      await cluster.up(1, 3);
+      await deploy(bug, "2");
+      const { code, out, err } = await cluster.attempt(
+        "chaos",
+        "shop",
+        "--max-outage=8s",
+        "--timeout=20s",
+      );
+      console.log(out, err);
+      expect(out).to.match(
+        bug === "no-timeout" ? /(freeze|cut)-node.* outage too long/ : /not recovered/,
+      );
+      expect(out).to.match(/Repeat: skein .* chaos shop --only \S+ --max-outage 8s/);
+      expect(code).to.equal(1);
+    });
+  }
+
+  it("shows the log line of a crash", async () => {
+    await cluster.up(1, 1);
+    await deploy("crashes", "1");
+    const out = await cluster.skein("chaos", "shop", "--only=kill-task:shop_db");
+    expect(out).to.match(/Cause: shop_web crashed .*Error: lost the database/);
+  });
+
+  it("keeps the data in an image's VOLUME, also beside the tested service", async function () {
+    needContainerNetworks(this);
+    await cluster.up(3, 1);
+    const image = makeImage(join(cluster.stateDir, "image"), {
+      config: { Volumes: { "/data": {} } },
+    });
+    await cluster.skein("image", "load", image.archive);
+    await cluster.skein("service", "create", "--name=db", "tools:v1", "sleep", "999");
+    await cluster.skein("exec", "db.1", "sh", "-c", "echo precious >/data/file");
+    await cluster.skein("run", "--name=web", "--", "sleep", "999");
+
+    const injected = { db: ["kill-leader"], web: ["kill-task:web", "kill-leader", "restart:web"] };
+    for (const [name, expected] of Object.entries(injected)) {
+      const { faults }: ChaosReport = JSON.parse(
+        await cluster.skein("chaos", name, "--json", "--check=true"),
+      );
+      const others = faults.filter(({ cause }) => !cause?.startsWith("db.1 would lose"));
+      expect(others.map(({ fault }) => fault)).to.eql(expected);
+    }
+    expect(await cluster.skein("exec", "db.1", "cat", "/data/file")).to.equal("precious\n");
+  });
+});
