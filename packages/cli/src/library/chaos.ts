@@ -15,5 +15,8 @@ export async function runChaos(
 
   const { code, out, err } = await command.attempt(args);
   if (out === "") throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err}`);
-  return JSON.parse(out);
+
+  const report: ChaosReport = JSON.parse(out);
+  for (const warning of report.warnings) process.emitWarning(warning);
+  return report;
 }

@@ -125,7 +125,9 @@ export interface ChaosOptions {
 export interface ChaosReport {
   readonly passed: boolean;
   readonly faults: readonly ChaosRow[];
-  readonly notices: readonly string[];
+  /** The services whose direct connections `cut-node` does not reach. */
+  readonly unaffected: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /** A skipped fault has only `fault`, `result` and `cause`. */

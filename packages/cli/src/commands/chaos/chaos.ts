@@ -2,6 +2,8 @@
 import type { ApiService } from "@skein/common/api/objects";
 import { formatDuration } from "@skein/dashboard/model/format";
 import { shellQuote } from "../../output/text.ts";
+import { loadCluster } from "../local/target-cluster.ts";
+import { findUnaffectedServices } from "../local/unaffected.ts";
 import { formatSelfCommand } from "../service/self-command.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
@@ -13,7 +15,6 @@ import {
   print,
   printJson,
   printNotice,
-  resolveStateDir,
 } from "../shared/target.ts";
 import { expandStack } from "../shared/tasks.ts";
 import { runInterruptibly } from "./inject.ts";
@@ -52,7 +53,7 @@ interface ChaosRun extends ChaosApp {
   readonly name: string;
   readonly flags: ChaosFlags;
   readonly slowMs: number;
-  readonly warn: (notice: string) => void;
+  readonly warn: (warning: string) => void;
 }
 
 export function addChaosCommand(program: SkeinCommand): void {
@@ -71,7 +72,7 @@ export function addChaosCommand(program: SkeinCommand): void {
 async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Promise<void> {
   const what = `test ${name}`;
   if (flags.check?.trim() === "") throw new CommandError(`Cannot ${what}: --check is empty`);
-  const stateDir = resolveStateDir(flags, what);
+  const { stateDir, file } = loadCluster(flags, what);
   const cluster = { api: await connectApi(flags, what), stateDir, what, signal };
   const found = await fetchServices(cluster, name);
   const services = found.map(getServiceName).sort();
@@ -81,12 +82,17 @@ async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Prom
   const probe = flags.check ?? (await findAppUrls(cluster, found));
   const { timeout: timeoutMs = RECOVERY_TIMEOUT_MS, maxOutage: outageMsMax } = flags;
   const app = { ...cluster, services, probe, timeoutMs, outageMsMax };
-  const notices: string[] = [];
-  const warn = (notice: string): void => {
-    notices.push(notice);
-    printNotice(notice);
+  const warnings: string[] = [];
+  const warn = (warning: string): void => {
+    warnings.push(warning);
+    printNotice(`Warning: ${warning}`);
   };
   const run = { ...app, name, flags, warn, slowMs: await measureBaseline(app) };
+
+  const hasCuts = faults.some(({ kind }) => kind === "cut-node");
+  const missed = hasCuts ? await findUnaffectedServices(stateDir, file) : undefined;
+  const unaffected = services.filter((service) => missed?.services.includes(service));
+  if (unaffected.length > 0) warn(`in cut-node, ${missed?.warning}`);
 
   const log = flags.json ? () => undefined : print;
   const longest = Math.max(...services.map(({ length }) => length));
@@ -107,7 +113,7 @@ async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Prom
   const failed = rows.filter(isFailure).length;
   const skipped = rows.filter(({ result }) => result === "skipped").length;
   log(`${rows.length - failed - skipped} passed, ${failed} failed, ${skipped} skipped`);
-  if (flags.json) printJson({ passed: failed === 0, faults: rows, notices });
+  if (flags.json) printJson({ passed: failed === 0, faults: rows, unaffected, warnings });
   if (failed > 0) process.exitCode = 1;
 }
 
@@ -166,7 +172,7 @@ async function testFault(run: ChaosRun, fault: Fault): Promise<Row> {
     if (!version.ok) return skip(fault, version.error);
     if (version.value !== undefined) {
       run.warn(
-        `The restart adds a version of ${target}. To undo your last change after it, run: ` +
+        `the restart adds a version of ${target}\nTo undo your last change after it, run: ` +
           `${formatSelfCommand(run.flags)} rollback ${target} --to ${version.value}`,
       );
     }
