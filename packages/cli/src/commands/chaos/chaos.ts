@@ -76,9 +76,9 @@ async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Prom
   const cluster = { api: await connectApi(flags, what), stateDir, what, signal };
   const found = await fetchServices(cluster, name);
   const services = found.map(getServiceName).sort();
-  const faults = selectFaults(services, flags.only, what);
+  const { tasks } = await fetchFaultlessView(cluster, flags);
+  const faults = selectFaults(listFaults(services, tasks), flags.only, what);
 
-  await fetchFaultlessView(cluster, flags);
   const probe = flags.check ?? (await findAppUrls(cluster, found));
   const { timeout: timeoutMs = RECOVERY_TIMEOUT_MS, maxOutage: outageMsMax } = flags;
   const app = { ...cluster, services, probe, timeoutMs, outageMsMax };
@@ -104,8 +104,7 @@ async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Prom
 
   const rows: Row[] = [];
   for (const fault of faults) {
-    const isBroken = rows.some(({ result }) => result === "not-recovered");
-    const row = isBroken ? skip(fault, "the app has not recovered") : await testFault(run, fault);
+    const row = await testFault(run, fault, rows);
     rows.push(row);
     for (const line of [align(formatCells(row)), ...formatDetails(row)]) log(line);
   }
@@ -131,17 +130,17 @@ async function fetchServices({ api, what }: ChaosCluster, name: string): Promise
 }
 
 function selectFaults(
-  services: readonly string[],
+  all: readonly Fault[],
   only: string | undefined,
   what: string,
 ): readonly Fault[] {
-  const all = listFaults(services);
   const selected = all.filter((fault) =>
     [undefined, fault.kind, formatFault(fault)].includes(only),
   );
   if (selected.length > 0) return selected;
+  const names = [...new Set(all.map(formatFault))];
   throw new CommandError(
-    `Cannot ${what}: no such fault: ${only}\nChoose one of ${all.map(formatFault).join(", ")}.`,
+    `Cannot ${what}: no such fault: ${only}\nChoose one of ${names.join(", ")}.`,
   );
 }
 
@@ -158,9 +157,13 @@ async function fetchFaultlessView(cluster: ChaosCluster, flags: ChaosFlags): Pro
 }
 
 /** Each fault is planned when its turn comes, because the earlier ones have moved tasks. */
-async function testFault(run: ChaosRun, fault: Fault): Promise<Row> {
+async function testFault(run: ChaosRun, fault: Fault, earlier: readonly Row[]): Promise<Row> {
+  const isBroken = earlier.some(({ result }) => result === "not-recovered");
+  if (isBroken) return skip(fault, "the app has not recovered");
+
   const view = await fetchFaultlessView(run, run.flags);
-  const planned = planFault(fault, view);
+  const previous = earlier.find((row) => row.fault === formatFault(fault));
+  const planned = planFault(fault, view, previous?.target);
   if (!planned.ok) return skip(fault, planned.error);
 
   const { target } = planned.value;

@@ -39,10 +39,21 @@ const SERVICE_FAULTS = ["kill-task", ...NODE_FAULTS, "restart"] as const;
 
 describe("the plan of skein chaos", () => {
   it("has each fault for each service, and one for the leader", () => {
-    expect(listFaults(["a", "b"]).map(formatFault).join(" ")).to.equal(
+    expect(
+      listFaults(["a", "b"], [task("b.1", "w1"), task("b.2", "w2")])
+        .map(formatFault)
+        .join(" "),
+    ).to.equal(
       "kill-task:a kill-task:b kill-node:a kill-node:b freeze-node:a freeze-node:b " +
-        "cut-node:a cut-node:b kill-leader restart:a restart:b",
+        "freeze-node:b cut-node:a cut-node:b kill-leader restart:a restart:b",
     );
+  });
+
+  it("repeats a fault on another node", () => {
+    const view = { nodes: WORKERS, tasks: [WEB, task("web.2", "w2")] };
+    expect(planFault({ kind: "freeze-node", service: "web" }, view, "w1")).to.nested.include({
+      "value.target": "w2",
+    });
   });
 
   const noMajority = "the managers have no majority without m1";

@@ -46,11 +46,21 @@ export interface ChaosTask {
   readonly risk?: string | undefined;
 }
 
-export function listFaults(services: readonly string[]): readonly Fault[] {
+/** A lasting connection hangs only if its own replica freezes, so two replicas freeze in turn. */
+export function listFaults(
+  services: readonly string[],
+  tasks: readonly ChaosTask[],
+): readonly Fault[] {
   const forEachService = (kind: Fault["kind"]) => services.map((service) => ({ kind, service }));
+  const hasReplicas = (fault: Fault) =>
+    tasks.filter(({ service }) => service === fault.service).length > 1;
   return [
     ...forEachService("kill-task"),
-    ...NODE_FAULTS.flatMap(forEachService),
+    ...forEachService("kill-node"),
+    ...forEachService("freeze-node").flatMap((fault) =>
+      hasReplicas(fault) ? [fault, fault] : fault,
+    ),
+    ...forEachService("cut-node"),
     { kind: "kill-leader", service: "" },
     ...forEachService("restart"),
   ];
@@ -68,10 +78,15 @@ export function isNodeFault({ kind }: Fault): boolean {
  * Picks a safe target, or returns the reason to skip the fault. The oldest task comes first, because
  * lasting connections have moved to it during the earlier faults.
  */
-export function planFault(fault: Fault, view: ChaosView): Result<PlannedFault, string> {
+export function planFault(
+  fault: Fault,
+  view: ChaosView,
+  previousTarget?: string,
+): Result<PlannedFault, string> {
   const candidates = listCandidates(fault, view);
   const hazards = candidates.map((candidate) => findHazard(candidate, view));
-  const safe = candidates[hazards.indexOf(undefined)];
+  const allowed = candidates.filter((_, at) => hazards[at] === undefined);
+  const safe = allowed.find(({ target }) => target !== previousTarget) ?? allowed[0];
   return safe ? ok(safe) : fail(hazards[0] ?? `${fault.service || "the leader"} is not running`);
 }
 
