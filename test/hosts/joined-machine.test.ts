@@ -113,6 +113,13 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
       await waitFor(laptop, "curl -sS 127.0.0.1:8080", / on pi /);
     });
 
+    if (IS_LONG) {
+      it("keeps skein chaos away from pi", async () => {
+        expect(await skein("chaos web --only restart")).to.match(/skipped: .* a joined machine/);
+        expect(await skein("chaos web --only cut-node")).to.match(/worker-\d .* recovered/);
+      });
+    }
+
     for (const experiment of EXPERIMENTS) {
       const { name, needs } = experiment;
       if (!isManager && (name === GATE_EXPERIMENT) === IS_LONG) continue;

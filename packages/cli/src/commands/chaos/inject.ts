@@ -81,7 +81,7 @@ function createActions({ api, stateDir, what }: ChaosCluster, fault: PlannedFaul
   }
 }
 
-/** Turns signals and a closed output into an abort, so that `finally` blocks run before the exit. */
+/** Turns signals and a closed output into an abort, so that `finally` blocks still run. */
 export async function runInterruptibly(run: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const controller = new AbortController();
   const interrupt = (name: NodeJS.Signals): void => {

@@ -75,7 +75,7 @@ export function isNodeFault({ kind }: Fault): boolean {
 }
 
 /**
- * Picks a safe target, or returns the reason to skip the fault. The oldest task comes first, because
+ * Picks a safe target, or says why to skip the fault. The oldest task comes first, because
  * lasting connections have moved to it during the earlier faults.
  */
 export function planFault(

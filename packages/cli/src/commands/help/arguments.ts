@@ -18,6 +18,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   secret: "Secret name",
   service: "Service name or ID",
   "service=replicas": "Service and its new number of replicas, such as web=5",
+  "service|stack": "Service or stack name",
   stack: "Stack name",
   task: "Task such as web.1, or a service to use its first running task",
   "task|service|node": "Name or ID of a task, service or node",

@@ -28,6 +28,7 @@ const KINDS: ReadonlyMap<string, readonly CompletableKind[]> = new Map([
   ["node|task", ["node"]],
   ["task|service|node", ["service", "node"]],
   ["object", ["service", "node"]],
+  ["service|stack", ["service", "stack"]],
   ["stack", ["stack"]],
   ["network", ["network"]],
   ["secret", ["secret"]],
