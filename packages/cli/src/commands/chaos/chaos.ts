@@ -112,6 +112,7 @@ async function chaos(name: string, flags: ChaosFlags, signal: AbortSignal): Prom
   const failed = rows.filter(isFailure).length;
   const skipped = rows.filter(({ result }) => result === "skipped").length;
   log(`${rows.length - failed - skipped} passed, ${failed} failed, ${skipped} skipped`);
+  if (skipped === rows.length) warn("every fault was skipped\nThis run tested nothing.");
   if (flags.json) printJson({ passed: failed === 0, faults: rows, unaffected, warnings });
   if (failed > 0) process.exitCode = 1;
 }
