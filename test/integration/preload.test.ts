@@ -38,6 +38,7 @@ const MAPPED: readonly Row[] = [
   row("port and backlog", `s.listen(${PORT}, 5, () => tell(s))`),
   row("0.0.0.0", `s.listen(${PORT}, "0.0.0.0", () => tell(s))`),
   row("::", `s.listen(${PORT}, "::", 5, () => tell(s))`),
+  row("::, written in full", `s.listen(${PORT}, "${"0000:".repeat(7)}0000", () => tell(s))`),
   row("localhost", `s.listen(${PORT}, "localhost", () => tell(s))`),
   row("127.0.0.1", `s.listen(${PORT}, "127.0.0.1", () => tell(s))`),
   row("host undefined", `s.listen(${PORT}, undefined, () => tell(s))`),

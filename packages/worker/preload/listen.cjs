@@ -13,7 +13,7 @@
  * `bind` of UDP sockets (bind.cjs) and `connect` of TCP sockets (connect.cjs).
  */
 (function install() {
-  const WILDCARD = ["", "0.0.0.0", "::", "[::]", "0:0:0:0:0:0:0:0", "::ffff:0.0.0.0"];
+  const WILDCARD = ["", "0.0.0.0", "::", "[::]", "::ffff:0.0.0.0"];
   const LOCALHOST = ["localhost", "127.0.0.1", "::1", "[::1]", "::ffff:127.0.0.1"];
   const own = process.env.SKEIN_HOST;
   if (typeof own !== "string" || !/^127(\.\d{1,3}){3}$/.test(own)) return;
@@ -93,7 +93,7 @@
     if (host === undefined || host === null) return true;
     if (typeof host !== "string") return false;
     const name = host.toLowerCase();
-    if (WILDCARD.indexOf(name) !== -1) return true;
+    if (WILDCARD.indexOf(name) !== -1 || /^0{1,4}(:0{1,4}){7}$/.test(name)) return true;
     return LOCALHOST.indexOf(name) !== -1 && Number(port || 0) !== 0;
   }
 
