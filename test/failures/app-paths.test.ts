@@ -9,7 +9,7 @@ import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
-import { eventually, until } from "../support/wait.ts";
+import { until } from "../support/wait.ts";
 
 const APP = [process.execPath, join(REPOSITORY, "test/failures/support/calling-server.cjs")];
 const IS_ROOT = process.getuid?.() === 0;
@@ -115,10 +115,6 @@ for (const { plane, flags } of SETUPS) {
           }
           expect(named).to.be.oneOf(isDefault && isOfLinks ? ["idle", undefined] : [undefined]);
 
-          // The command does not wait for the nodes to read the launcher's message.
-          if (isOfLinks && calls !== "works") {
-            await eventually(2000, "the fault", () => expectOutcome(`${web}/open/db`, calls));
-          }
           const check = (path: string) => expectOutcome(`${web}/${path}`, calls);
           await Promise.all(["open/db", "open/1.db"].map(check));
           await Promise.all([

@@ -152,14 +152,15 @@ async function cut(
   return success(`${kind}: ${sides}`);
 }
 
-function slow(
+async function slow(
   launcher: Launcher,
   names: readonly string[],
   change: Partial<InjectedDelays>,
-): LauncherResponse {
+): Promise<LauncherResponse> {
   const unknown = names.find((name) => !launcher.file.nodes.some((node) => node.name === name));
   if (unknown !== undefined) return failure(`there is no node ${unknown}`);
   launcher.slow(withDelays(launcher.slowNodes, names, change));
+  await launcher.applyFaults();
   const lines = names.map((name) => {
     const delays = launcher.slowNodes.get(name);
     return delays === undefined
@@ -171,9 +172,9 @@ function slow(
 
 async function heal(launcher: Launcher): Promise<LauncherResponse> {
   const slowed = [...launcher.slowNodes.keys()];
-  await launcher.cut(new Map());
   launcher.partition = undefined;
   launcher.slow(new Map());
+  await launcher.cut(new Map());
   const ended = slowed.length === 0 ? "" : `; removed the delays of ${slowed.join(", ")}`;
   return success(`healed: all nodes can reach each other${ended}`);
 }

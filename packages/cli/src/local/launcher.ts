@@ -40,7 +40,7 @@ import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
 /** How often the launcher retries ports, and looks for frozen nodes and new addresses. */
 const PORT_CHECK_MS = 1000;
 /** A node drains its clients within 2 s, unless the machine is overloaded. */
-const WITHDRAW_TIMEOUT_MS = 5000;
+const CONFIRM_TIMEOUT_MS = 5000;
 
 interface NodeProcess {
   readonly node: LocalClusterNode;
@@ -50,6 +50,8 @@ interface NodeProcess {
   error: string | undefined;
   /** It has not yet confirmed the withdrawal of its sockets. */
   isDraining?: boolean;
+  /** It has not yet confirmed the last partition or delay. */
+  isApplying?: boolean;
 }
 
 export interface LauncherOptions {
@@ -195,7 +197,16 @@ export class Launcher {
   async cut(cuts: ReadonlyMap<string, NodeNetworkPartition>): Promise<void> {
     this.#cuts = cuts;
     await this.#drain();
-    for (const entry of this.#running.values()) this.#sendPartition(entry);
+    await this.applyFaults();
+  }
+
+  /** Sends the partition, and waits until it and the delays hold for the next request. */
+  async applyFaults(): Promise<void> {
+    for (const entry of this.#running.values()) {
+      entry.isApplying = entry.kind === "worker" && entry.ready && isRunning(entry.child.pid);
+      this.#sendPartition(entry);
+    }
+    await this.#waitWhileAny("isApplying");
   }
 
   /** Moves a node's clients away, and calls `pause`. The node finds its sockets when it resumes. */
@@ -285,8 +296,12 @@ export class Launcher {
 
   async #drain(): Promise<void> {
     this.#balance();
-    const isDone = () => ![...this.#running.values()].some(({ isDraining }) => isDraining);
-    await pollUntil(isDone, { timeoutMs: WITHDRAW_TIMEOUT_MS, intervalMs: READY_POLL_MS });
+    await this.#waitWhileAny("isDraining");
+  }
+
+  async #waitWhileAny(state: "isDraining" | "isApplying"): Promise<void> {
+    const isDone = () => ![...this.#running.values()].some((entry) => entry[state]);
+    await pollUntil(isDone, { timeoutMs: CONFIRM_TIMEOUT_MS, intervalMs: READY_POLL_MS });
   }
 
   #forward(): void {
@@ -325,6 +340,8 @@ export class Launcher {
       this.#balance({ unbinds: true });
     } else if (message.kind === "withdrawn") {
       running.isDraining = false;
+    } else if (message.kind === "cut-applied") {
+      running.isApplying = false;
     }
     this.#notifyWaiters();
   }

@@ -25,6 +25,8 @@ export const toLauncherSchema = v.variant("kind", [
   }),
   /** The response to `withdraw`. */
   v.object({ kind: v.literal("withdrawn") }),
+  /** A worker's response to `cut`. Its data plane has applied that, and all messages before it. */
+  v.object({ kind: v.literal("cut-applied") }),
 ]);
 export type MessageToLauncher = Decoded<typeof toLauncherSchema>;
 

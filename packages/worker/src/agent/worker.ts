@@ -506,6 +506,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "refused":
         return undefined; // The relay forwards it.
       case "withdrawn":
+      case "cut-applied":
         return undefined; // The launcher gets it.
       case "fault":
         return undefined; // It reaches the leader in the node's description.

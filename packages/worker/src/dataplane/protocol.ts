@@ -192,6 +192,7 @@ export type MessageFromDataPlane =
   | FaultReport
   | { readonly kind: "ready" }
   | { readonly kind: "withdrawn" }
+  | { readonly kind: "cut-applied" }
   /** The response to a `call` that the data plane does not accept. */
   | { readonly kind: "refused"; readonly manager: string; readonly refusal: MessageFromRelayClient }
   | { readonly kind: "failed"; readonly error: string }

@@ -66,6 +66,7 @@ export class DataPlaneReportCache {
     // `unreachable` is reported again for each table.
     if (message.kind === "metrics" || message.kind === "unreachable") return;
     if (message.kind === "refused" || message.kind === "withdrawn") return;
+    if (message.kind === "cut-applied") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#startResult = message;
     } else if (message.kind === "fault") {

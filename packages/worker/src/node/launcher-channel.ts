@@ -102,7 +102,7 @@ export function announcePorts(dataPlane: DataPlaneRunner): IngressStateDeps["pub
   let known = none;
   let hasStarted = false;
   dataPlane.onMessage(({ kind }) => {
-    if (kind === "withdrawn") sendToLauncher({ kind });
+    if (kind === "withdrawn" || kind === "cut-applied") sendToLauncher({ kind });
     if (kind !== "ready") return;
     if (hasStarted) for (const message of [none, known]) sendToLauncher(message);
     hasStarted = true;
