@@ -65,9 +65,10 @@ describe("dashboard: the tables", () => {
 describe("dashboard: the cluster's problems", () => {
   it("advise healing, not starting, a manager that is cut off", () => {
     const state = stateAt("leader-cut-off");
+    const start = { remedy: "skein start manager-1", suggestsStart: true };
     const problems = [
-      { object: "cluster", text: "2 of 3 managers answer", remedy: "skein start manager-1" },
-      { object: "node manager-1", text: "down", remedy: "skein start manager-1" },
+      { object: "cluster", text: "2 of 3 managers answer", ...start },
+      { object: "node manager-1", text: "down", ...start },
       { object: "node worker-1", text: "disk is full", remedy: "free some space" },
     ];
     expect(

@@ -246,7 +246,9 @@ function listResources(state: DashboardState): ResourceLists {
       {
         name: "shop_uploads",
         nodes: ["worker-3"],
-        ...(isBroken(state) ? { state: "down" } : { bytes: GIB }),
+        ...(isBroken(state)
+          ? { state: "down", condition: "unavailable" as const }
+          : { bytes: GIB }),
       },
       ...forEachUser((_, at) => ({ nodes: [`worker-${4 + (at % 17)}`], bytes: at * 2 ** 22 })),
     ],

@@ -99,6 +99,11 @@ describe("the socket broker", function () {
     for (let round = 0; round < 5; round += 1) await Promise.all([mixed(), mixed(), mixed()]);
   });
 
+  it("has no socket to the machine without a host link", async () => {
+    start();
+    expect(await broker.udpToMachine()).to.equal(undefined);
+  });
+
   it("asks again for a spare socket that did not arrive", async () => {
     start(`process.prependListener("message", ({ ids = [] }) =>
       ids.splice(0).forEach((id) => process.send({ id, unacknowledged: true })));`);

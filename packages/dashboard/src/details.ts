@@ -166,6 +166,8 @@ export interface ResourceRow {
   readonly subnets?: readonly string[];
   /** Of a volume's copy, as in `skein volume ls`, or of its backup. */
   readonly state?: string;
+  /** What the `state` of a copy means. */
+  readonly condition?: "ready" | "retired" | "node-removed" | "unavailable";
   readonly standbyAt?: number;
   readonly reason?: string;
 }

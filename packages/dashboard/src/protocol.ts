@@ -79,6 +79,8 @@ export interface DashboardProblem {
   readonly text: string;
   /** What to do about it. */
   readonly remedy: string;
+  /** The remedy is to start local nodes. */
+  readonly suggestsStart?: boolean;
 }
 
 /** `elected`: a leader that cannot take writes yet. `learner`: it gets the log and has no vote. */

@@ -7,6 +7,7 @@
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import type { RaftId, RequestId } from "@skein/common/ids";
+import { LOG_EVENTS } from "@skein/common/io/log";
 import type { LinkAcceptor, Listener } from "@skein/common/io/network";
 import { getListenHost } from "@skein/common/model/node-config";
 import { fail } from "@skein/common/result";
@@ -317,7 +318,12 @@ export class Manager {
     const { log, metrics, roleChanged } = this.#deps;
     const leads = effect.role === "leader" && effect.ready;
     const { role, term } = effect;
-    log.write("info", "raft role", { role, term, leader: effect.leader, ready: effect.ready });
+    log.write("info", LOG_EVENTS.raftRole, {
+      role,
+      term,
+      leader: effect.leader,
+      ready: effect.ready,
+    });
     if (role === "leader" && effect.ready && !this.#ready) {
       metrics.count("skein_raft_leader_changes_total");
     }

@@ -1,6 +1,7 @@
 /** Lists volumes, images, networks, secrets and certificates, with the services that use them. */
 import type { ApiImage } from "@skein/common/api/engine-responses";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
+import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { isContainerImage } from "@skein/common/image/reference";
 import { CERTIFICATE_SECRET_PREFIX, getCertificateSecretName } from "@skein/common/model/domain";
 import { listDomainHosts } from "@skein/common/model/redirect";
@@ -50,9 +51,16 @@ async function listVolumes(watch: Watch): Promise<ResourceList> {
   const rows = joinVolumeUsage(copies, measured).map((copy) => {
     const { volume: name, node, nodeId, usedBy, bytes, createdAt: at } = copy;
     const state = describeCopyState(copy);
-    return { id: `${nodeId}/${name}`, name, nodes: [node], usedBy, bytes, at, state };
+    const condition = classifyCopy(copy);
+    return { id: `${nodeId}/${name}`, name, nodes: [node], usedBy, bytes, at, state, condition };
   });
   return { rows, notes };
+}
+
+function classifyCopy({ nodeState, copyState }: ListedCopy): NonNullable<ResourceRow["condition"]> {
+  if (nodeState === "removed") return "node-removed";
+  if (copyState === "retired") return "retired";
+  return nodeState === "ready" && copyState === "present" ? "ready" : "unavailable";
 }
 
 async function listBackups(watch: Watch): Promise<ResourceList> {

@@ -1,5 +1,6 @@
 /** What the dashboard takes from `GET /skein/v1/status`, the source of `skein status`. */
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import { readNodesToStart } from "@skein/common/model/message-codes";
 import type { DashboardNode, DashboardProblem, DashboardService } from "@skein/dashboard/protocol";
 
 export interface StatusReport {
@@ -23,8 +24,17 @@ export function toStatusReport(status: ManagerStatusResponse, at: number): Statu
   );
   return {
     at,
-    problems: status.problems.map(({ kind, severity, object, problem: text, remedy }) => {
-      return { object, text, remedy, ...(kind && { kind }), ...(severity && { severity }) };
+    problems: status.problems.map((problem) => {
+      const { kind, severity, object, problem: text, remedy } = problem;
+      const suggestsStart = readNodesToStart(problem).length > 0;
+      return {
+        object,
+        text,
+        remedy,
+        ...(kind && { kind }),
+        ...(severity && { severity }),
+        ...(suggestsStart && { suggestsStart }),
+      };
     }),
     serviceProblems: new Map(
       status.services.map(({ id, name, problem }) => [

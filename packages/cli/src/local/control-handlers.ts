@@ -5,7 +5,7 @@ import type { InjectedDelays } from "@skein/common/wire/local-messages";
 import { CLUSTER_READY_TIMEOUT_MS, READY_POLL_MS } from "../limits.ts";
 import { changeCluster } from "./change.ts";
 import type { ClusterFile, LocalClusterNode } from "./cluster-file.ts";
-import type { LauncherRequest, LauncherResponse } from "./control.ts";
+import { buildCodedFailure, type LauncherRequest, type LauncherResponse } from "./control.ts";
 import type { Launcher } from "./launcher.ts";
 import { fetchManagerStatus } from "./manager-status.ts";
 import {
@@ -20,7 +20,7 @@ import { formatDelays, withDelays } from "./slow-nodes.ts";
 /** `start` waits this long for the managers to count the node as ready, if there is a leader. */
 const START_REGISTERED_MS = 5000;
 /** A client that gets this reply may retry shortly. */
-export const CLUSTER_STOPPING_MESSAGE = "the cluster is shutting down";
+const STOPPING = buildCodedFailure("cluster-stopping", "the cluster is shutting down");
 
 export interface LauncherContext {
   readonly launcher: Launcher;
@@ -39,11 +39,11 @@ export async function handleLauncherRequest(
     await ctx.stop("skein down");
     return success("down");
   }
-  if (launcher.stopping) return failure(CLUSTER_STOPPING_MESSAGE);
+  if (launcher.stopping) return STOPPING;
   switch (request.do) {
     case "wait": {
       const failed = await ctx.readiness;
-      if (launcher.stopping) return failure(CLUSTER_STOPPING_MESSAGE);
+      if (launcher.stopping) return STOPPING;
       // The caller reads `cluster.json` next, which may have been damaged meanwhile.
       launcher.save();
       return failed === undefined ? success("ready") : failure(failed);

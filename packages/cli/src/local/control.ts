@@ -4,6 +4,7 @@ import { chmodSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { errorMessage } from "@skein/common/error-message";
 import { tryParseJson } from "@skein/common/json";
+import type { MessageCode } from "@skein/common/model/message-codes";
 import { count, type Decoded, decodeWith, strings, text } from "@skein/common/schema";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -61,11 +62,13 @@ const requestSchema = v.variant("do", [
 ]);
 export type LauncherRequest = Decoded<typeof requestSchema>;
 
-/** Begins the response to a request that a launcher, of any version, does not know. */
-export const MALFORMED_REQUEST_PREFIX = "malformed request";
-
-const responseSchema = v.object({ ok: v.boolean(), message: text });
+const responseSchema = v.object({ ok: v.boolean(), message: text, code: v.exactOptional(text) });
 export type LauncherResponse = Decoded<typeof responseSchema>;
+
+/** A failure that clients act on. They test it with `hasMessageCode`. */
+export function buildCodedFailure(code: MessageCode, message: string): LauncherResponse {
+  return { ok: false, message, code };
+}
 
 export function serveLauncherSocket(
   path: string,
@@ -97,7 +100,7 @@ function serveConnection(
   socket.on("end", () => {
     const request = decodeWith(requestSchema, tryParseJson(body));
     if (!request.ok)
-      respond({ ok: false, message: `${MALFORMED_REQUEST_PREFIX}: ${request.error.reason}` });
+      respond(buildCodedFailure("unknown-request", `malformed request: ${request.error.reason}`));
     else {
       handle(request.value).then(respond, (error: unknown) => {
         respond({ ok: false, message: errorMessage(error) });

@@ -1,5 +1,6 @@
 /** Reconstructs what followed the loss of nodes from the survivors' logs. Pure. */
 
+import { LOG_EVENTS } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
 import { numberAt, textAt } from "../api/json-path.ts";
 
@@ -80,7 +81,7 @@ export function listFailureObservers(
 ): ReadonlySet<string> {
   const known = lines.flatMap(({ at, node, entry }) => {
     const lost =
-      textAt(entry, "message") === "member is dead" ? readNodeName(entry, "nodeId", loss) : "";
+      textAt(entry, "message") === LOG_EVENTS.memberDead ? readNodeName(entry, "nodeId", loss) : "";
     return at >= loss.at && loss.killed.has(lost) ? [`${node} of ${lost}`] : [];
   });
   return new Set(known);
@@ -88,17 +89,17 @@ export function listFailureObservers(
 
 function describeDetection(entry: unknown, loss: NodeFailure): string | undefined {
   const message = textAt(entry, "message");
-  if (message === "manager link closed") {
+  if (message === LOG_EVENTS.managerLinkClosed) {
     const peer = readNodeName(entry, "address", loss);
     return loss.killed.has(peer) ? `lost the connection to ${peer}` : undefined;
   }
-  if (message !== "member is dead") return undefined;
+  if (message !== LOG_EVENTS.memberDead) return undefined;
   const lost = readNodeName(entry, "nodeId", loss);
   return loss.killed.has(lost) ? `gossip: ${lost} is dead` : undefined;
 }
 
 function describeRoleChange(entry: unknown): string | undefined {
-  if (textAt(entry, "message") !== "raft role") return undefined;
+  if (textAt(entry, "message") !== LOG_EVENTS.raftRole) return undefined;
   const term = numberAt(entry, "term_");
   if (isReadyLeader(entry)) return "serves reads and writes";
   switch (textAt(entry, "role_")) {
@@ -114,7 +115,8 @@ function describeRoleChange(entry: unknown): string | undefined {
 }
 
 function isReadyLeader(entry: unknown): boolean {
-  const isLeader = textAt(entry, "message") === "raft role" && textAt(entry, "role_") === "leader";
+  const isLeader =
+    textAt(entry, "message") === LOG_EVENTS.raftRole && textAt(entry, "role_") === "leader";
   return isLeader && Reflect.get(Object(entry), "ready") === true;
 }
 

@@ -2,7 +2,9 @@
  * `skein up --listen` forwards published TCP ports from other addresses of this machine to
  * 127.0.0.1. Each address gets its own socket: a wildcard would take the port from the nodes.
  */
+
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { formatUnservedPort } from "./unserved-port.ts";
 
 const LOCALHOST = "127.0.0.1";
 
@@ -12,7 +14,7 @@ export class PortForwarder {
   readonly #failed = new Map<string, string>();
 
   problems(): readonly string[] {
-    return [...this.#failed].map(([address, reason]) => `${address} is not served: ${reason}`);
+    return [...this.#failed].map(([address, reason]) => formatUnservedPort(address, reason));
   }
 
   /** The cluster itself must hold `ports` on 127.0.0.1, or another program would be exposed. */

@@ -12,6 +12,7 @@ import { formatHostPrefix } from "@skein/common/model/port-address";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 import { sendToNode } from "./node-process.ts";
+import { formatUnservedPort } from "./unserved-port.ts";
 
 /** A node's published ports, each with its address if it is a loopback port. */
 export type ServedPorts = ReadonlyMap<number, string | undefined>;
@@ -125,15 +126,18 @@ export class PortHandover {
 
   async #onBindError(port: number, entry: Port, error: Error): Promise<void> {
     const host = entry.loopback ?? HOST;
-    const prefix = `${formatHostPrefix(host)}${port} is not served: `;
+    const address = `${formatHostPrefix(host)}${port}`;
     const wasReported = entry.problem !== undefined;
-    entry.problem ??= prefix + error.message;
+    entry.problem ??= formatUnservedPort(address, error.message);
 
     if (Reflect.get(error, "code") === "EADDRINUSE") {
       const [owner] = await findPortListeners(host, port);
       if (entry.handle !== undefined) return;
       const others = entry.loopback ? "" : "; the nodes' own addresses serve it";
-      entry.problem = `${prefix}${formatSocketOwner(owner)} listens there${others}`;
+      entry.problem = formatUnservedPort(
+        address,
+        `${formatSocketOwner(owner)} listens there${others}`,
+      );
     }
     if (!wasReported) this.#warn(entry.problem);
   }

@@ -8,6 +8,7 @@ import { askLauncher } from "./control.ts";
 import { getLocalNodeStates } from "./node-state.ts";
 import { findStateDirectory } from "./paths.ts";
 import { listLiveNodePids } from "./processes.ts";
+import { readUnservedAddress } from "./unserved-port.ts";
 
 /** A launcher answers in milliseconds, unless the machine is overloaded. */
 const LAUNCHER_TIMEOUT_MS = 10_000;
@@ -63,14 +64,14 @@ async function checkLauncher(
     return "The launcher is not running, so 127.0.0.1 serves no new port.\nRun: skein up --detach";
   }
   const addresses = ports.map(
-    ({ HostIP = "127.0.0.1", PublishedPort }) => `${formatHostPrefix(HostIP)}${PublishedPort} `,
+    ({ HostIP = "127.0.0.1", PublishedPort }) => `${formatHostPrefix(HostIP)}${PublishedPort}`,
   );
-  return problems.find((line) => addresses.some((address) => line.startsWith(address)));
+  return problems.find((line) => addresses.includes(readUnservedAddress(line) ?? ""));
 }
 
 /** Returns a line for each address and port that is not served, or undefined without a launcher. */
 export async function fetchPortProblems(stateDir: string): Promise<readonly string[] | undefined> {
   const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
   if (response?.ok !== true) return undefined;
-  return response.message.split("\n").filter((line) => line.includes(" is not served: "));
+  return response.message.split("\n").filter((line) => readUnservedAddress(line) !== undefined);
 }

@@ -1,6 +1,7 @@
 /** What `skein up` does to a cluster that is already running. */
 
 import { tryParseJson } from "@skein/common/json";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { killProcess } from "@skein/common/system/process/kill";
 import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX } from "../limits.ts";
 import { ADVERTISE_NONE } from "./advertise.ts";
@@ -10,7 +11,6 @@ import {
   type ClusterChange,
   type LauncherRequest,
   type LauncherResponse,
-  MALFORMED_REQUEST_PREFIX,
 } from "./control.ts";
 import { planNewNodes } from "./layout.ts";
 import { resumeNode } from "./nodes.ts";
@@ -41,8 +41,8 @@ export async function repairCluster(
   const isGrowing = planNewNodes(file.nodes, options).length > 0;
   if (!isGrowing && advertise === undefined && listen === undefined) return undefined;
   const change = { do: "change", managers, workers, advertise, listen } as const;
-  const { ok, message } = await ask(stateDir, change);
-  if (message.startsWith(MALFORMED_REQUEST_PREFIX)) {
+  const { ok, message, code } = await ask(stateDir, change);
+  if (hasMessageCode({ message, code }, "unknown-request")) {
     return "it was started by an older version\nRun skein down, then try again.";
   }
   if (ok && message !== "") warn(message);

@@ -5,6 +5,7 @@
 
 import { accessSync, constants, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
 import { type DirectoryLock, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { makeDirectoryPrivate } from "@skein/common/system/fs/state-directory";
@@ -14,7 +15,7 @@ import { ADVERTISE_NONE, advertiseCluster } from "./advertise.ts";
 import { changeCluster } from "./change.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
 import { type ClusterChange, sendLauncherRequest, serveLauncherSocket } from "./control.ts";
-import { CLUSTER_STOPPING_MESSAGE, handleLauncherRequest } from "./control-handlers.ts";
+import { handleLauncherRequest } from "./control-handlers.ts";
 import { createLocalCluster } from "./create.ts";
 import { stopDashboard } from "./dashboard-process.ts";
 import { stopLocalCluster } from "./down.ts";
@@ -127,7 +128,7 @@ async function lockOrAttach(options: ClusterStartOptions): Promise<Result<LockRe
       return file.ok ? attach(options, file.value) : fail(file.error.message);
     }
     // A launcher that is just starting has no socket yet; one that is stopping will free the lock.
-    if (response !== undefined && response.message !== CLUSTER_STOPPING_MESSAGE)
+    if (response !== undefined && !hasMessageCode(response, "cluster-stopping"))
       return fail(response.message);
     if (performance.now() > deadline)
       return fail(`${lock.error.message}, which does not respond\nStop that process.`);

@@ -16,6 +16,8 @@ export const clusterProblemSchema = v.object({
   object: v.string(),
   problem: v.string(),
   remedy: v.string(),
+  /** The nodes of `skein start` in the remedy. Read it with `readNodesToStart`. */
+  nodesToStart: v.exactOptional(v.array(v.string())),
   /** How often a task failed in a row. The task's output has the details. */
   failures: v.exactOptional(v.number()),
   /** True if waiting will not help, because the program listens on another port. */

@@ -10,7 +10,9 @@
  *       back since.
  *   J3. Statements about non-members are ignored.
  */
+
 import type { NodeId } from "../ids.ts";
+import { LOG_EVENTS } from "../io/log.ts";
 import type { MemberStateUpdate } from "../wire/gossip-messages.ts";
 import { queueBroadcast, republishOwnKeys } from "./dissemination.ts";
 import type { GossipStep } from "./protocol.ts";
@@ -138,7 +140,7 @@ function onMemberDead(
   state.membersChanged = true;
   state.changedOwners.add(subject);
   const fields = { nodeId: subject, evidence: evidence ?? "told" };
-  step.emit({ kind: "note", level: "info", message: "member is dead", fields });
+  step.emit({ kind: "note", level: "info", message: LOG_EVENTS.memberDead, fields });
 }
 
 function onMemberRevived(state: GossipState, subject: NodeId): void {

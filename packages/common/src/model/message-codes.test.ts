@@ -6,6 +6,7 @@ import {
   type MessageCode,
   parseCloseReason,
   readMessageValues,
+  readNodesToStart,
   readWarningPorts,
 } from "./message-codes.ts";
 
@@ -51,6 +52,9 @@ const RELEASED: Record<MessageCode, readonly string[]> = {
     "Cannot move volume data: worker-1: a volume of that name already exists; use --replace to delete it",
   ],
   "disk-full": ["its disk is full: its manager cannot write the log"],
+  "cluster-stopping": ["the cluster is shutting down"],
+  "unknown-request": ["malformed request: do: invalid type"],
+  "start-nodes": ["skein start w1 w2, or remove lost nodes: skein node rm --force NODE", "w1 w2"],
   silent: ["silent for 3 s"],
   "node-too-old": ["Cannot read the recording of node worker-1: it answered 404"],
   stopped: ["worker was stopped"],
@@ -79,6 +83,13 @@ describe("message codes", () => {
     const [wrong = ""] = RELEASED["wrong-address"];
     const warnings = [closed, wrong, wrong.replace("0.0.0.0", "127.0.0.1"), "stopped"];
     expect(warnings.map(readWarningPorts)).to.deep.equal([[81, 82], [3000, 8000], [], []]);
+  });
+
+  it("finds the nodes to start in a remedy only if the problem lists none", () => {
+    const remedy = "skein start w1 w2; free some space on w3";
+    expect(readNodesToStart({ remedy })).to.deep.equal(["w1", "w2"]);
+    expect(readNodesToStart({ remedy, nodesToStart: ["w4"] })).to.deep.equal(["w4"]);
+    expect(readNodesToStart({ remedy: "skein doctor" })).to.deep.equal([]);
   });
 
   it("carries a code in a link's close reason", () => {

@@ -39,6 +39,11 @@ const PATTERNS = {
   "partly-listening": / serves its other ports, but does not listen on (.*)/,
   "wrong-address": /listens on (\S+):(\d+), not on (\S+):(\d+): /,
   "port-taken": / is served by a process other than /,
+  // The launcher's responses.
+  "cluster-stopping": /^the cluster is shutting down$/,
+  "unknown-request": /^malformed request/,
+  // The remedy of a problem.
+  "start-nodes": /skein start ([^,;]+)/,
   // Nodes and their links.
   "disk-full": /^its disk is full/,
   stopped: /^worker was stopped$/,
@@ -78,6 +83,16 @@ export function readWarningPorts(warning: string): readonly number[] {
   if (closed !== undefined) return [...closed.matchAll(/:(\d+) /g)].map(([, port]) => Number(port));
   const [host = "", own, address, wanted] = readMessageValues(warning, "wrong-address");
   return ["0.0.0.0", "[::]", address].includes(host) ? [Number(wanted), Number(own)] : [];
+}
+
+/** Returns the local nodes that a problem's remedy tells the user to start. */
+export function readNodesToStart(problem: {
+  readonly remedy: string;
+  readonly nodesToStart?: readonly string[];
+}): readonly string[] {
+  return (
+    problem.nodesToStart ?? readMessageValues(problem.remedy, "start-nodes")[0]?.split(" ") ?? []
+  );
 }
 
 /** A link closes with one text, so the code is a prefix of it. */

@@ -84,7 +84,7 @@ export function listDashboardProblems(state: DashboardState): readonly ListedPro
   const reported = state.cluster.problems
     .filter(({ object }) => !faults.some((fault) => fault.object === object))
     .map((problem) => {
-      const isMisleading = hasSilentNode && problem.remedy.includes("skein start");
+      const isMisleading = hasSilentNode && problem.suggestsStart;
       return addTitle(isMisleading ? { ...problem, remedy: formatRecovery(state) } : problem);
     });
   const wide = reported.filter(({ kind }) => kind === "no-majority" || kind === "outage");

@@ -43,19 +43,19 @@ const UPDATED: Column = { ...CREATED, title: "Updated" };
 const NODES: Column = {
   title: "Stored on",
   value: ({ nodes }) => nodes?.[0],
-  cell: ({ nodes, state }) =>
-    state === "node removed"
+  cell: ({ nodes, condition }) =>
+    condition === "node-removed"
       ? nodes?.join()
       : (nodes?.map((name) => <NodeLink key={name} name={name} />) ?? "cluster"),
 };
 const COPY_STATE: Column = {
   title: "State",
   value: ({ state }) => state,
-  cell: ({ state = "ready" }) =>
-    state.startsWith("retired") ? (
+  cell: ({ state = "ready", condition = "ready" }) =>
+    condition === "retired" ? (
       state
     ) : (
-      <StatusBadge label={state} tone={state === "ready" ? "good" : "bad"} />
+      <StatusBadge label={state} tone={condition === "ready" ? "good" : "bad"} />
     ),
 };
 const USERS: Column = {

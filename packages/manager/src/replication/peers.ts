@@ -6,7 +6,7 @@
  */
 import { compareIds, type NodeId, nodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import type { Log } from "@skein/common/io/log";
+import { LOG_EVENTS, type Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type {
   Link,
@@ -321,7 +321,7 @@ export class RaftPeers {
       peer.since = this.#options.clock.now();
       const { id, address } = peer;
       const fields = { peer: id, address, reason: end.reason };
-      this.#options.log.write("warn", "manager link closed", fields);
+      this.#options.log.write("warn", LOG_EVENTS.managerLinkClosed, fields);
       this.#dial(peer);
       return;
     }

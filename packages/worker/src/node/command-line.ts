@@ -67,17 +67,20 @@ const PROGRAM: DaemonUsage = {
     { name: "--task-directory", value: "DIR", about: "default working directory of tasks (home)" },
     { name: "--control-port", value: "PORT", about: "7946" },
     { name: "--data-port", value: "PORT", about: "4789" },
+    { name: "--check-options", about: "check the other options and exit" },
   ],
 };
 
-/** Exits after `--help`, on an unknown option, or if the state directory is unsuitable. */
+/** Exits after `--help` or `--check-options`, and if an option or the state directory is bad. */
 export function checkCommandLine(): void {
   const read = checkDaemonArgs(PROGRAM, process.argv.slice(2));
   if (!read.ok) return stop(read.error);
   readNetworkOptions();
-  // Without --state-dir, skein install is checking the options. A node starts without the group.
-  const group = findApiGroup();
-  if (!group.ok && findOption("--state-dir") === undefined) stop(group.error);
+  if (process.argv.includes("--check-options")) {
+    // Only the check requires the group. A node starts without it.
+    const group = findApiGroup();
+    return group.ok ? process.exit(0) : stop(group.error);
+  }
   if (read.value === undefined) return checkStateDirectory(requiredOption("--state-dir"));
   process.stdout.write(read.value);
   process.exit(0);

@@ -4,6 +4,7 @@
  */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { readNodesToStart } from "@skein/common/model/message-codes";
 import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
@@ -14,8 +15,6 @@ import { explainClosedCluster } from "../swarm/join-line.ts";
 
 /** If the launcher does not respond in this time, the managers' advice is kept. */
 const LAUNCHER_TIMEOUT_MS = 2000;
-
-const START_COMMAND = /skein start ([^,;]+)/;
 
 export interface LocalCluster {
   readonly stateDir: string;
@@ -40,9 +39,10 @@ export async function applyLocalRemedies(
   if (response?.ok !== true) return problems;
   const remedies = new Map<string, string>(JSON.parse(response.message));
   return problems.map((problem) => {
-    const names = START_COMMAND.exec(problem.remedy)?.[1]?.split(" ") ?? [];
+    const names = readNodesToStart(problem);
     if (!names.some((name) => remedies.has(name))) return problem;
     const commands = new Set(names.map((name) => remedies.get(name) ?? `skein start ${name}`));
-    return { ...problem, remedy: [...commands].join("; ") };
+    const nodesToStart = names.filter((name) => !remedies.has(name));
+    return { ...problem, remedy: [...commands].join("; "), nodesToStart };
   });
 }

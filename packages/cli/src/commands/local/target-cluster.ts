@@ -1,11 +1,8 @@
 /** The local cluster that a fault is injected into. */
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { CLUSTER_READY_TIMEOUT_MS, CLUSTER_STOP_TIMEOUT_MS } from "../../limits.ts";
 import { type ClusterFile, readClusterFile } from "../../local/cluster-file.ts";
-import {
-  askLauncher,
-  type LauncherRequest,
-  MALFORMED_REQUEST_PREFIX,
-} from "../../local/control.ts";
+import { askLauncher, type LauncherRequest } from "../../local/control.ts";
 import { CommandError, type GlobalFlags, resolveStateDir } from "../shared/target.ts";
 
 export function loadCluster(
@@ -28,6 +25,6 @@ export async function callLauncher(
   if (response?.ok === true) return response.message;
   const none = "the cluster's launcher is not running\nRun: skein up --detach";
   const older = "the cluster was started by an older version\nRun: skein down && skein up";
-  const reason = response?.message.startsWith(MALFORMED_REQUEST_PREFIX) ? older : response?.message;
+  const reason = hasMessageCode(response ?? {}, "unknown-request") ? older : response?.message;
   throw new CommandError(`Cannot ${what}: ${reason ?? none}`);
 }

@@ -208,15 +208,17 @@ function findMemberSocket(dataDir: string): string | undefined {
   return v.parse(nodeConfigSchema, JSON.parse(readFileSync(path, "utf8"))).apiSocket;
 }
 
-/** Validates options with a real worker: it checks them, then fails without --state-dir. */
+/** Validates options with a real worker. */
 function checkOptions(options: readonly string[]): void {
   if (options.length === 0) return;
-  const fixed = options.find((arg) => /^--(state-dir|api-socket|ready-file|help)/.test(arg));
+  const fixed = options.find((arg) =>
+    /^--(state-dir|api-socket|ready-file|check-options|help)|^-h$/.test(arg),
+  );
   if (fixed !== undefined)
     throw new Error(`${fixed} is not allowed after --\nRun: skein install --help`);
-  const args = [join(findPackageRoot(), WORKER_BUNDLE_PATH), ...options];
-  const { stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
-  if (!stderr.includes("--state-dir is missing")) throw new CommandError(stderr.trim());
+  const args = [join(findPackageRoot(), WORKER_BUNDLE_PATH), "--check-options", ...options];
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  if (status !== 0) throw new CommandError(stderr.trim());
 }
 
 /** Installs the program's files and returns the name of the build. */

@@ -2,9 +2,12 @@
  * Remedies that must run on a node's own machine. They depend on the node alone, not on the manager
  * that responds: the reader may be on any machine.
  */
+import type { ClusterProblem } from "@skein/common/api/status-response";
 import { isLocalNode, type Node } from "@skein/common/model/node";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+
+export type Advice = Pick<ClusterProblem, "remedy" | "nodesToStart">;
 
 /** Says where a command for local nodes runs, if the cluster has other machines. */
 export function suggestLocalCommand(view: ClusterView, command: string): string {
@@ -14,18 +17,21 @@ export function suggestLocalCommand(view: ClusterView, command: string): string 
 }
 
 /** `addresses` are where to check the network to servers, which their owner starts. */
-export function suggestStart(view: ClusterView, nodes: readonly Node[], addresses = ""): string {
+export function suggestStart(view: ClusterView, nodes: readonly Node[], addresses = ""): Advice {
   const cluster = view.nodes.list().filter(isLocalNode);
   if (cluster.length === 0) {
     const network = addresses && `, or check the network to ${addresses}`;
-    return `start ${nodes.map(nodeName).join(", ")}${network}`;
+    return { remedy: `start ${nodes.map(nodeName).join(", ")}${network}` };
   }
-  const names = nodes.filter(isLocalNode).map(nodeName).join(" ");
+  const names = nodes.filter(isLocalNode).map(nodeName);
   // `skein start` fails after `skein down`.
   const isDown = cluster.every(({ status }) => status.state === "down");
-  const local = suggestLocalCommand(view, isDown ? "skein up --detach" : `skein start ${names}`);
+  const command = isDown ? "skein up --detach" : `skein start ${names.join(" ")}`;
   const joined = nodes
     .filter((node) => !isLocalNode(node))
     .map((node) => `on ${nodeName(node)}, check the network and run: skein join`);
-  return (names === "" ? joined : [local, ...joined]).join("; ");
+  if (names.length === 0) return { remedy: joined.join("; ") };
+
+  const remedy = [suggestLocalCommand(view, command), ...joined].join("; ");
+  return isDown ? { remedy } : { remedy, nodesToStart: names };
 }

@@ -27,7 +27,7 @@ import { findSetProblems } from "../volumes/set-status/problems.ts";
 import { findBackupProblems } from "./backup-problems.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
-import { suggestStart } from "./node-remedies.ts";
+import { type Advice, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
@@ -126,14 +126,14 @@ function quorumProblems(
   const { voters, contact } = raft.quorum;
   const majority = Math.floor(voters / 2) + 1;
   if (raft.leader === undefined) {
-    const start =
-      names === "" ? "start the managers that are down" : suggestRecovery(unreachable, input);
+    const advice = suggestRecovery(unreachable, input);
+    const start = names === "" ? "start the managers that are down" : advice.remedy;
     const missing = missingMembers(nodes, raft);
     if (contact >= majority) {
       const problem = `no leader: ${contact} of ${voters} managers are electing one${missing}`;
       const next = names === "" ? "skein doctor" : start;
       const remedy = `if it takes more than a few seconds: ${next}`;
-      return [{ ...aboutCluster("no-majority"), problem, remedy }];
+      return [{ ...aboutCluster("no-majority"), problem, ...advice, remedy }];
     }
     const needed = `${majority} of ${voters} managers`;
     const problem = `no leader: changes are rejected until ${needed} are reachable`;
@@ -141,7 +141,7 @@ function quorumProblems(
       missing === ""
         ? start
         : `${start}; if a majority is permanently lost: skein force-new-cluster on a survivor`;
-    return [{ ...aboutCluster("no-majority"), problem: `${problem}${missing}`, remedy }];
+    return [{ ...aboutCluster("no-majority"), problem: `${problem}${missing}`, ...advice, remedy }];
   }
   if (names === "" || contact >= voters) return [];
   const state = `${contact} of ${voters} managers reachable (unreachable: ${names})`;
@@ -153,17 +153,19 @@ function quorumProblems(
   const margin = spare === 0 ? "If another fails, changes stop." : `${spare} more may fail.`;
   const problem = spare < 0 ? `${state}: too few to accept changes` : `${state}. ${margin}`;
   const kind = lacksMajority(raft) ? "no-majority" : "manager-unreachable";
-  return [{ ...aboutCluster(kind), problem, remedy: suggestRecovery(unreachable, input) }];
+  return [{ ...aboutCluster(kind), problem, ...suggestRecovery(unreachable, input) }];
 }
 
-function suggestRecovery(managers: readonly Node[], { view, raft }: ClusterProblemInput): string {
+function suggestRecovery(managers: readonly Node[], { view, raft }: ClusterProblemInput): Advice {
   const full = managers.filter((node) => findMember(node, raft)?.diskFull);
   const silent = managers.filter((node) => !full.includes(node));
   const addresses = silent.flatMap((node) => findMember(node, raft)?.address ?? []).join(", ");
-  return [
-    ...(silent.length === 0 ? [] : [suggestStart(view, silent, addresses)]),
+  const start = suggestStart(view, silent, addresses);
+  const remedy = [
+    ...(silent.length === 0 ? [] : [start.remedy]),
     ...(full.length === 0 ? [] : [`free some space on ${full.map(nodeName).join(", ")}`]),
   ].join("; ");
+  return { ...start, remedy };
 }
 
 function findMember(node: Node, raft: RaftSummary): RaftMemberInfo | undefined {
@@ -209,13 +211,14 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
   }
   const why = node.status.message === "" ? "" : `: ${node.status.message}`;
   const first = node.status.message.startsWith(KEEPS_EXITING)
-    ? `run skein status on ${name}`
+    ? { remedy: `run skein status on ${name}` }
     : suggestStart(view, [node]);
   return [
     {
       ...aboutNode("node-down", node),
       problem: `${node.status.state}${why}${describeUnreachableTasks(view, node)}`,
-      remedy: `${first}, or remove it permanently: ${remove}`,
+      ...first,
+      remedy: `${first.remedy}, or remove it permanently: ${remove}`,
     },
   ];
 }
@@ -277,11 +280,13 @@ export function findRotationProblems(view: ClusterView): readonly ClusterProblem
   );
   if (down.length === 0) return [];
   const names = down.map(nodeName).join(", ");
+  const start = suggestStart(view, down);
   return [
     {
       ...aboutCluster("root-rotation-blocked"),
       problem: `the old root certificate is trusted until certificates are renewed on ${names}`,
-      remedy: `${suggestStart(view, down)}, or remove lost nodes: skein node rm --force NODE`,
+      ...start,
+      remedy: `${start.remedy}, or remove lost nodes: skein node rm --force NODE`,
     },
   ];
 }

@@ -104,6 +104,17 @@ describe("the remedy for a node that is down", () => {
     expect(listRemedies(cluster)).to.deep.equal(["skein start w1"]);
   });
 
+  it("lists the local nodes to start in a field", () => {
+    const cluster = createJoinedCluster();
+    for (const name of ["w1", "pi"]) cluster.down(name);
+    const reachable = new Map(["w1", "pi"].map((name) => [name, false]));
+    const list = (raft: RaftSummary) =>
+      findClusterProblems({ view: cluster.view, raft }).map((one) => [one.kind, one.nodesToStart]);
+    expect(list({ ...base, leader })).to.deep.include(["node-down", ["w1"]]);
+    expect(list({ ...base, leader })).to.deep.include(["node-down", undefined]);
+    expect(list({ ...base, reachable })).to.deep.include(["no-majority", ["w1"]]);
+  });
+
   it("names the machine and its command once another has joined", () => {
     const cluster = createJoinedCluster();
     for (const name of ["w1", "pi"]) cluster.down(name);

@@ -13,7 +13,7 @@ import { LISTEN_BACKLOG_MAX } from "../../limits.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 import {
   type FromSocketBroker,
-  NO_HOST_LINK,
+  NoHostLinkError,
   type SocketRequest,
   type ToSocketBroker,
 } from "./socket-broker.ts";
@@ -37,7 +37,8 @@ process.on("message", (request: ToSocketBroker) => {
   createRequested(request).then(
     ({ handle, close }) => reply({ id: request.id }, handle, close),
     (error: unknown) => {
-      reply({ id: request.id, error: errorMessage(error) });
+      const lacksHostLink = error instanceof NoHostLinkError;
+      reply({ id: request.id, error: errorMessage(error), lacksHostLink });
     },
   );
 });
@@ -78,7 +79,7 @@ async function createRequested(request: SocketRequest): Promise<CreatedSocket> {
 
 function findHostLinkAddress(): string {
   const own = networkInterfaces()[HOST_LINK_DEVICE]?.find(({ family }) => family === "IPv4");
-  if (own === undefined) throw new Error(NO_HOST_LINK);
+  if (own === undefined) throw new NoHostLinkError("no host link");
   return own.address;
 }
 

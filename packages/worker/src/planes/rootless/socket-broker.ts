@@ -20,7 +20,8 @@ import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 import { receiveUnacknowledged } from "./unacknowledged-handles.ts";
 
 /** The error for a socket of the host link, in a network that has none. */
-export const NO_HOST_LINK = "no host link";
+export class NoHostLinkError extends Error {}
+
 /** Sockets created in advance in the tasks' network, so that no connection waits for one. */
 const BROKER_SPARE_SOCKETS_MAX = 32;
 /** Spare sockets are requested this many at a time, so that the helper wakes up once for them. */
@@ -46,6 +47,7 @@ export type ToSocketBroker =
 export interface FromSocketBroker {
   readonly id: number;
   readonly error?: string;
+  readonly lacksHostLink?: boolean;
   readonly unacknowledged?: true;
 }
 
@@ -123,14 +125,15 @@ export class SocketBroker {
       // Cast: a raw handle has no class to check, and only the helper sends them.
       this.#request({ kind: "tcp", host: HOST_LINK_DEVICE }) as Promise<TcpHandle>,
       (handle) => connectRaw(this.#binding, handle, to, done),
-      ({ message: error }) => (error === NO_HOST_LINK ? direct() : void done({ error })),
+      (error) =>
+        error instanceof NoHostLinkError ? direct() : void done({ error: error.message }),
     );
   }
 
   /** A socket for datagrams to the machine. Undefined without a host link. */
   udpToMachine(): Promise<UdpSocket | undefined> {
     return this.udp({ address: HOST_LINK_DEVICE, port: 0 }).catch((error: Error) => {
-      if (error.message !== NO_HOST_LINK) throw error;
+      if (!(error instanceof NoHostLinkError)) throw error;
       return undefined;
     });
   }
@@ -255,7 +258,7 @@ export class SocketBroker {
     if (!this.#closed) this.#retry = setTimeout(() => this.#start(), BROKER_RETRY_MS);
   }
 
-  #onReply({ id, error, unacknowledged }: FromSocketBroker, handle: unknown): void {
+  #onReply({ id, error, lacksHostLink, unacknowledged }: FromSocketBroker, handle: unknown): void {
     this.#watchdog?.heard();
     const pending = this.#pending.get(id);
     if (pending !== undefined && error?.includes("EADDRINUSE") === true) {
@@ -269,7 +272,7 @@ export class SocketBroker {
     }
     this.#pending.delete(id);
     if (error === undefined) pending?.resolve(handle);
-    else pending?.failed(new Error(error));
+    else pending?.failed(lacksHostLink ? new NoHostLinkError(error) : new Error(error));
   }
 }
 
