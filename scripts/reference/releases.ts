@@ -118,7 +118,7 @@ export const RELEASES: readonly Release[] = [
       "the balancing policy `prefer-local`",
     ],
   },
-  { version: "0.15.0", formats: {}, features: [] },
+  { version: "0.15.0", formats: { COMMAND_VERSION: 16 }, features: ["Trials of new versions"] },
 ];
 
 /** The formats of the last of these releases. */

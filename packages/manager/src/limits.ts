@@ -123,3 +123,5 @@ export const SECRET_DATA_BYTES_MAX = 512_000;
 export const JOB_NODE_WAIT_MS_DEFAULT = 5 * 60_000;
 /** Retries of a scheduled run. Their delays add up to 92 s, time for a database to restart. */
 export const SCHEDULED_RETRIES_DEFAULT = 10;
+/** How long a new version is on trial, unless its service states a `monitor`. */
+export const TRIAL_MS_DEFAULT = 20_000;

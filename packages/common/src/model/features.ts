@@ -116,6 +116,9 @@ export const FEATURES = {
 
   /** The balancing policy `prefer-local`. Older managers refuse it. */
   preferLocal: 15,
+
+  /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
+  trials: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -33,6 +33,8 @@ export const backendSchema = v.object({
   /** The TCP ports that the task listens on. A virtual address forwards these. */
   listens: v.exactOptional(v.array(count)),
   suspect: v.exactOptional(v.picklist(BACKEND_SUSPICIONS)),
+  /** The task's version is on trial, and gets a fixed share of the traffic. */
+  trial: v.exactOptional(v.literal(true)),
   /** TCP target ports that the task does not listen on. Each node adds this from gossip. */
   closedPorts: v.exactOptional(v.array(count)),
   /** On the loopback plane: frames reach the task. Each node adds this from gossip. */

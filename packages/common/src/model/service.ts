@@ -10,6 +10,7 @@ import { mountNamespaceFields } from "./mount.ts";
 import { networkAddressSchema, networkAttachmentSpecSchema } from "./network.ts";
 import { privilegesSchema } from "./privileges.ts";
 import { taskFileSchema } from "./secret.ts";
+import { trialSchema } from "./trial.ts";
 
 /**
  * Durations are integer milliseconds inside; Docker's nanoseconds are converted at the API edge.
@@ -213,6 +214,8 @@ export const updateStatusSchema = v.object({
   failedTask: v.exactOptional(id<TaskId>()),
   /** Why it failed. The task may recover, or be deleted. Since command version 14. */
   reason: v.exactOptional(shortText),
+  /** Set if the task still ran when it failed the update. Since command version 16. */
+  cause: v.exactOptional(v.picklist(["deadline", "requests"])),
 });
 export type UpdateStatus = Decoded<typeof updateStatusSchema>;
 
@@ -270,6 +273,8 @@ export const heldChangeSchema = v.object({
   dependsOn: text,
   /** The current spec had passed its own dependencies, so its tasks may start meanwhile. */
   isStarted: flag,
+  /** The length of the change's trial. Since command version 16. */
+  trialMs: v.exactOptional(count),
   /** Why the store rejected the change when its turn came. */
   rejection: v.exactOptional(text),
 });
@@ -300,6 +305,7 @@ export const serviceSchema = v.object({
   /** The virtual address on `ingress`. It is kept, but not shown, without an ingress port. */
   ingressAddress: v.exactOptional(shortText),
   updateStatus: v.exactOptional(updateStatusSchema),
+  trial: v.exactOptional(trialSchema),
   /** The state of a blue-green cutover. If absent, tasks of every version get traffic. */
   traffic: v.exactOptional(blueGreenTrafficSchema),
   job: v.exactOptional(jobStatusSchema),

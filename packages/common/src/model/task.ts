@@ -67,6 +67,8 @@ export const taskSchema = v.object({
    * ends, to tell how long the task ran.
    */
   runningSince: v.exactOptional(count),
+  /** When the task first entered the rotation, on the same clock. Since command version 16. */
+  servingSince: v.exactOptional(count),
   serviceId: id<ServiceId>(),
   serviceName: shortText,
   slot: count,

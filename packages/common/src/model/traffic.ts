@@ -35,6 +35,12 @@ const taskTrafficSchema = v.object({
   errors: counter,
   /** Connections and requests in flight. */
   open: counter,
+  /** Evidence for a trial: requests that the task answered well. Older nodes omit all three. */
+  answered: v.exactOptional(v.number()),
+  /** Requests that failed by the task's fault. */
+  failed: v.exactOptional(v.number()),
+  /** Requests that have waited long for a response, and still wait. */
+  stalled: v.exactOptional(v.number()),
 });
 export type TaskTraffic = Decoded<typeof taskTrafficSchema>;
 

@@ -11,7 +11,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
-export const COMMAND_VERSION = 15;
+export const COMMAND_VERSION = 16;
 /** The version that every binary supports. */
 export const COMMAND_VERSION_FIRST = 1;
 
@@ -27,6 +27,7 @@ const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
   "set-attachments": "attachments",
   "report-backup": "backups",
   "report-offsite": "volumeSets",
+  "report-trial": "trials",
   "report-volumes": "volumes",
   "retire-volume": "volumes",
   "write-volume-sets": "volumeSets",
@@ -105,6 +106,8 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
     "fallbacks",
     (command) => command.kind === "fill-slots" && command.items.some((item) => item.keepsFallback),
   ],
+  ["trials", (command) => command.kind === "update-service" && command.trialMs !== undefined],
+  ["trials", (command) => command.kind === "hold-service" && command.change?.trialMs !== undefined],
   [
     "readOnlyClients",
     (command) => command.kind === "add-client" && command.client.readOnly === true,
@@ -146,8 +149,10 @@ export function stripNewerFields(command: Command, version: number): Command {
   if (command.kind === "explain-tasks" && version < FEATURES.messageCodes) {
     return { ...command, items: command.items.map(({ taskId, error }) => ({ taskId, error })) };
   }
-  if (command.kind === "set-update-status" && version < FEATURES.realPrograms) {
-    const { reason: _reason, ...named } = command.status;
+  if (command.kind === "set-update-status" && version < FEATURES.trials) {
+    const { cause: _cause, ...explained } = command.status;
+    if (version >= FEATURES.realPrograms) return { ...command, status: explained };
+    const { reason: _reason, ...named } = explained;
     const { failedTask: _failedTask, ...status } = named;
     return { ...command, status: version < FEATURES.failedTask ? status : named };
   }

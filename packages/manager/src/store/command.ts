@@ -41,6 +41,7 @@ import {
 import { stackRevisionSchema } from "@skein/common/model/stack";
 import { taskStatusSchema } from "@skein/common/model/task";
 import { desiredStateSchema, taskStateSchema } from "@skein/common/model/task-state";
+import { trialSchema } from "@skein/common/model/trial";
 import { trustSchema } from "@skein/common/model/trust";
 import { volumeCopySchema, volumeReportSchema } from "@skein/common/model/volume";
 import { volumeSetSchema } from "@skein/common/model/volume-set";
@@ -160,6 +161,14 @@ const simpleCommandSchema = variant("kind", [
     historyMax: v.exactOptional(count),
     /** Whether a job runs. By default it does if its tasks would differ. */
     run: v.exactOptional(flag),
+    /** Puts the new tasks on trial for this long. */
+    trialMs: v.exactOptional(count),
+  }),
+  /** Records a trial's evidence or its end. A no-op unless the trial of `since` is still open. */
+  v.object({
+    kind: v.literal("report-trial"),
+    serviceId: id<ServiceId>(),
+    trial: v.omit(trialSchema, ["durationMs"]),
   }),
   /** Stores a change that waits for other services. Without `change`, discards the stored one. */
   v.object({

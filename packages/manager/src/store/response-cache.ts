@@ -161,6 +161,7 @@ function describeRequest(command: Command): string {
     case "release-service":
     case "remove-service":
     case "forget-service":
+    case "report-trial":
     case "set-update-status":
     case "fill-slots":
     case "reinstate-tasks":

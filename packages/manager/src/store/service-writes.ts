@@ -5,6 +5,7 @@ import type { NetworkAddress } from "@skein/common/model/network";
 import type { JobStatus, Service, ServiceSpec, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { slotKey } from "@skein/common/model/task";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { ok, type Result } from "@skein/common/result";
 import { checkBundleExists } from "./bundle-uses.ts";
 import type { CommandError } from "./command.ts";
@@ -28,6 +29,7 @@ export interface ServiceSpecChange {
   readonly historyMax?: number;
   /** Whether a job runs. By default it does if its tasks would differ. */
   readonly run?: boolean | undefined;
+  readonly trialMs?: number | undefined;
 }
 
 /**
@@ -48,7 +50,7 @@ export function changeServiceSpec(
   if (!ports.ok) return ports;
   const vips = assignVips(draft, change.spec, service);
   if (!vips.ok) return vips;
-  const { updateStatus: _cleared, vips: _vips, traffic: _held, ...rest } = service;
+  const { updateStatus: _cleared, vips: _vips, traffic: _held, trial: _trial, ...rest } = service;
   const isDirty =
     !isDeepEqual(withoutPlacement(change.spec.task), withoutPlacement(service.spec.task)) ||
     !isDeepEqual(ports.value, service.ports);
@@ -62,6 +64,7 @@ export function changeServiceSpec(
     ...vips.value,
     ...(change.updateStatus === undefined ? {} : { updateStatus: change.updateStatus }),
     ...nextRun(draft, service, { ...change, isDirty }),
+    ...nextTrial(draft, service, { ...change, isDirty }),
     ...nextHistory(draft, service, change.historyMax),
   };
   recordAddedBinds(draft, service, change.spec);
@@ -107,6 +110,23 @@ export function rollBackService(
 ): Result<undefined, CommandError> {
   if (service.previousSpec === undefined) return noPreviousSpec(service.id);
   return changeServiceSpec(draft, service, { spec: service.previousSpec, ...change });
+}
+
+function nextTrial(
+  { ctx }: StoreDraft,
+  { trial, updateStatus: before }: Service,
+  { trialMs, updateStatus, isDirty }: ServiceSpecChange & { readonly isDirty: boolean },
+): Pick<Service, "trial"> {
+  const start = (durationMs: number | undefined): Pick<Service, "trial"> =>
+    durationMs === undefined ? {} : { trial: { since: ctx.time, durationMs } };
+  const open = isTrialOpen(trial) ? trial : undefined;
+
+  const isRollback = updateStatus !== undefined;
+  if (isRollback) return {};
+  if (isDirty) return start(trialMs);
+  // Any write resumes a paused update. Scaling must not let a failed version past its trial.
+  if (before?.state === "paused") return start(trialMs ?? open?.durationMs);
+  return open === undefined ? {} : { trial: open };
 }
 
 /** Newest first. A service written before histories existed has no history. */

@@ -12,6 +12,7 @@
  *       the pool while an address is free.
  */
 
+import { FEATURES } from "@skein/common/model/features";
 import { slotKey, type Task, type TaskStatus } from "@skein/common/model/task";
 import type { DesiredState, TransitionOwner } from "@skein/common/model/task-state";
 import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
@@ -39,8 +40,18 @@ export function transitionTask(
   if (edge !== step.owner) return false;
   const stateSince = draft.ctx.time;
   const running = step.status.state === "running" ? { runningSince: stateSince } : {};
-  writeTask(draft, { ...task, status: step.status, stateSince, ...running });
+  writeTask(draft, { ...withStatus(draft, task, step.status), stateSince, ...running });
   return true;
+}
+
+/** Also notes when the task first entered the rotation. */
+export function withStatus({ ctx }: StoreDraft, task: Task, status: TaskStatus): Task {
+  const next = { ...task, status };
+  if (ctx.commandVersion < FEATURES.trials || task.servingSince !== undefined) return next;
+
+  const servedBeforeUpgrade = task.status.inRotation === true;
+  if (servedBeforeUpgrade) return { ...next, servingSince: task.stateSince };
+  return status.inRotation === true ? { ...next, servingSince: ctx.time } : next;
 }
 
 /** Makes an earlier task of a slot its current task again, with the slot's next generation. */

@@ -28,6 +28,7 @@ import { findStack, type StackRequest, type StackStep } from "./types.ts";
 export interface WantedService {
   readonly found: Service | undefined;
   readonly command: CommandOf<"create-service" | "update-service">;
+  readonly trialMs?: number;
 }
 
 /** True for a job that runs once per deployment, before one of these services. */
@@ -55,19 +56,20 @@ export class ReleasePlanner {
 
   /** No steps mean that the service already is, or waits to be, as the file says (K1). */
   planWrite(wanted: WantedService): readonly StackStep[] {
-    const { found, command } = wanted;
+    const { found, command, trialMs } = wanted;
     const { spec } = command;
     const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
     if (found === undefined) return [write];
+    const trial = trialMs === undefined ? {} : { trialMs };
     const mayWait = this.#isSupported && !this.#isRollback && isChanged(wanted);
     const dependsOn = mayWait
       ? (this.#findWait(spec) ?? this.#findJobWait(found, false))
       : undefined;
-    if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn });
+    if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn, ...trial });
     const discard = found.held === undefined ? [] : [buildHoldStep(found)];
     if (this.#needsRerun(wanted)) return [...discard, { ...command, run: true }];
-    return isChanged(wanted) ? [...discard, write] : discard;
+    return isChanged(wanted) ? [...discard, { ...write, ...trial }] : discard;
   }
 
   /** The old version may need a service that the file no longer has, so its removal waits too. */
@@ -123,7 +125,10 @@ export class ReleasePlanner {
     return tasks.length === 0 ? undefined : "";
   }
 
-  #hold(found: Service, change: Pick<HeldChange, "spec" | "dependsOn">): readonly StackStep[] {
+  #hold(
+    found: Service,
+    change: Pick<HeldChange, "spec" | "dependsOn" | "trialMs">,
+  ): readonly StackStep[] {
     const { held } = found;
     const isWaiting =
       held?.dependsOn === change.dependsOn &&

@@ -37,6 +37,7 @@ import {
   readSetProtections,
 } from "./plan-protections.ts";
 import { ReleasePlanner, type WantedService } from "./plan-release.ts";
+import { planTrial } from "./plan-trial.ts";
 import {
   belongsToStack,
   findStack,
@@ -80,7 +81,7 @@ export function planStackServices(
     const built = planKeepingNetworks(service, input, names);
     const unfit = built.ok && findPlatformError(context.view, built.value.command.spec);
     const planned = unfit ? badRequest(unfit) : built;
-    if (planned.ok) wanted.push(planned.value);
+    if (planned.ok) wanted.push({ ...planned.value, ...planTrial(context.view, request, service) });
     else failures.push({ key: service.key, error: planned.error });
   }
   if (failures.length > 0) return combineFailures(failures, request);

@@ -40,9 +40,13 @@ export const applyReleaseService: CommandHandler<"release-service"> = (draft, co
     return draft.accept(serviceId);
   }
   const { held, ...rest } = service;
-  const { spec } = held;
+  const { spec, trialMs } = held;
   if (spec === undefined) return applyRemoveService(draft, { kind: "remove-service", serviceId });
-  const written = changeServiceSpec(draft, rest, { spec, historyMax: SERVICE_HISTORY_MAX });
+  const written = changeServiceSpec(draft, rest, {
+    spec,
+    trialMs,
+    historyMax: SERVICE_HISTORY_MAX,
+  });
   if (!written.ok) {
     draft.services.put({ ...service, held: { ...held, rejection: written.error.message } });
   }

@@ -6,6 +6,7 @@ import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { checkBundleExists, listBundleUsers, listServiceBundles } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
 import { isSpecVersionCurrent } from "../compare.ts";
@@ -94,12 +95,17 @@ function rollBackTo(draft: StoreDraft, service: Service, { to, historyMax, run }
   return changeServiceSpec(draft, service, { spec: previous.spec, updateStatus, ...history });
 }
 
-function replaceSpec(draft: StoreDraft, service: Service, { spec, historyMax, run }: Update) {
+function replaceSpec(
+  draft: StoreDraft,
+  service: Service,
+  { spec, historyMax, run, trialMs }: Update,
+) {
   if (spec.name !== service.spec.name) return renameNotSupported();
   if (spec.mode.kind !== service.spec.mode.kind) return modeChangeNotAllowed();
   return changeServiceSpec(draft, service, {
     spec,
     run,
+    trialMs,
     ...(historyMax === undefined ? {} : { historyMax }),
   });
 }
@@ -136,6 +142,14 @@ export const applySetUpdateStatus: CommandHandler<"set-update-status"> = (draft,
   } else {
     draft.services.put({ ...service, updateStatus: status });
   }
+  return draft.accept(serviceId);
+};
+
+export const applyReportTrial: CommandHandler<"report-trial"> = (draft, { serviceId, trial }) => {
+  const service = draft.view.services.get(serviceId);
+  if (isTrialOpen(service?.trial) && service.trial.since === trial.since) {
+    draft.services.put({ ...service, trial: { ...service.trial, ...trial } });
+  } else draft.skip(serviceId, "trial is over");
   return draft.accept(serviceId);
 };
 

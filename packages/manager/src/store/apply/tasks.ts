@@ -14,6 +14,7 @@ import {
   deleteTask,
   isActiveTask,
   transitionTask,
+  withStatus,
 } from "../task-writes.ts";
 import { recordPlacement, recordTaskState, writeVolumeLabels } from "../volumes/writes.ts";
 
@@ -108,7 +109,7 @@ function refresh(draft: StoreDraft, task: Task, report: TaskStatus): string | un
   if (isTerminal(task.status.state)) return "task has ended";
   const status = { ...report, at: task.status.at };
   if (isDeepEqual(status, task.status)) return "unchanged";
-  draft.tasks.put({ ...task, status });
+  draft.tasks.put(withStatus(draft, task, status));
   return undefined;
 }
 

@@ -1,0 +1,31 @@
+/** The trial of a service's new version (docs/guides/updates.md). Needs command version 16. */
+import * as v from "valibot";
+import { count, type Decoded } from "../schema.ts";
+
+const tallySchema = v.object({ requests: count, failures: count });
+export type RequestTally = Decoded<typeof tallySchema>;
+
+export const trialEvidenceSchema = v.object({
+  /** The requests to the new tasks while old tasks served too. */
+  new: tallySchema,
+  /** The requests to the old tasks in the same seconds. */
+  old: tallySchema,
+  /** The requests to the new tasks while no old task served. They are only reported. */
+  alone: tallySchema,
+});
+export type TrialEvidence = Decoded<typeof trialEvidenceSchema>;
+
+export const trialSchema = v.object({
+  /** When the trial was requested, on the store's replicated clock. */
+  since: count,
+  /** How long a new task must serve. */
+  durationMs: count,
+  evidence: v.exactOptional(trialEvidenceSchema),
+  /** The other slots may follow. A trial that paused its update has not ended. */
+  ended: v.exactOptional(v.literal(true)),
+});
+export type Trial = Decoded<typeof trialSchema>;
+
+export function isTrialOpen(trial: Trial | undefined): trial is Trial & { ended?: never } {
+  return trial !== undefined && trial.ended !== true;
+}

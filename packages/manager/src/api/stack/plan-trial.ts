@@ -1,0 +1,33 @@
+/** Decides which services of a deployment get a trial, and how long it lasts. */
+
+import { isComposeJob } from "@skein/common/compose/jobs";
+import type { StackService } from "@skein/common/compose/service";
+import { hasFeature } from "@skein/common/model/features";
+import { isLocalNode } from "@skein/common/model/node";
+import { TRIAL_MS_DEFAULT } from "../../limits.ts";
+import type { ClusterView } from "../../store/view.ts";
+import type { StackRequest } from "./types.ts";
+
+/** True on servers. A local cluster keeps its speed, unless the service states a `monitor`. */
+export function isGuardedRelease(view: ClusterView, service: StackService): boolean {
+  if (!hasFeature(view.cluster, "trials")) return false;
+  return readMonitorMs(service) !== undefined || !view.nodes.list().some(isLocalNode);
+}
+
+/** For a service that exists. Jobs and rollbacks have no trial, and `monitor: 0s` turns it off. */
+export function planTrial(
+  view: ClusterView,
+  { revision }: StackRequest,
+  service: StackService,
+): { readonly trialMs?: number } {
+  const isRollback = revision !== undefined;
+  if (isRollback || isComposeJob(service) || !isGuardedRelease(view, service)) return {};
+
+  const trialMs = readMonitorMs(service) ?? TRIAL_MS_DEFAULT;
+  return trialMs > 0 ? { trialMs } : {};
+}
+
+function readMonitorMs({ deploy }: StackService): number | undefined {
+  const nanoseconds = deploy.update?.["Monitor"];
+  return nanoseconds === undefined ? undefined : Math.round(Number(nanoseconds) / 1e6);
+}
