@@ -68,14 +68,7 @@ describe("docker CLI on real processes", function () {
 
       it("scales, updates and rolls back, each until it converged", async () => {
         expect(await ok("service", "scale", "web=4")).to.include("converged");
-        const updated = await ok("service", "update", "--env-add", "A=1", "web");
-        // The CLI ends silently if the last task listens only after its monitor period.
-        if (!updated.includes("converged")) {
-          const state = await ok("service", "inspect", "-f", "{{.UpdateStatus.State}}", "web");
-          expect(state.trim(), updated).to.equal("completed");
-        }
-        const tasks = ["--filter", "_up-to-date=true", "--format", "{{.CurrentState}}"];
-        expect((await ok("service", "ps", ...tasks, "web")).match(/^Running/gm)).to.have.length(4);
+        expect(await ok("service", "update", "--env-add", "A=1", "web")).to.include("converged");
         const env = await ok("service", "inspect", "-f", "{{json .Spec.TaskTemplate}}", "web");
         expect(env).to.include("A=1");
         expect(await ok("service", "rollback", "web")).to.match(/converged|rolled back/);

@@ -52,6 +52,7 @@ import { AlertNotifier } from "./api/shell/alerts/notifier.ts";
 import type { ApiBackend } from "./api/shell/backend.ts";
 import { createApiBackend } from "./api/shell/manager-backend.ts";
 import { type ApiServer, serveApi } from "./api/shell/server.ts";
+import { pollTrials } from "./api/shell/trial-poller.ts";
 import { OffsiteLoader } from "./backups/shell/offsite-loader.ts";
 import { ScheduledBackups } from "./backups/shell/scheduled-backups.ts";
 import { openBundleStore } from "./bundles/bundle-store.ts";
@@ -141,6 +142,7 @@ async function main(): Promise<void> {
     audit: backend.audit,
   });
   await startManager(manager);
+  pollTrials(backend);
   new ScheduledBackups(backend, stateDir).start();
   manager.store.onChange((changes) => offsite?.changed(changes));
   offsite.changed();

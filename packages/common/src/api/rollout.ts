@@ -22,6 +22,15 @@ export type RolloutCause =
   | "crash-loop"
   | "task-ended";
 
+const trialProgressSchema = v.object({
+  durationMs: v.number(),
+  elapsedMs: v.number(),
+  /** "0 of 21 requests failed, against 0 of 63 on the old version" */
+  seen: v.string(),
+  ended: v.exactOptional(v.literal(true)),
+});
+export type TrialProgress = Decoded<typeof trialProgressSchema>;
+
 const specRolloutSchema = v.object({
   /** `blocked`: it needs outside help, such as a node. `failed`: waiting will not help. */
   state: v.picklist(["progressing", "blocked", "failed", "complete"]),
@@ -37,6 +46,8 @@ const specRolloutSchema = v.object({
   reason: v.exactOptional(v.string()),
   /** The task that `reason` is about. */
   taskId: v.exactOptional(v.string()),
+  /** The trial of the spec, once a task serves it. */
+  trial: v.exactOptional(trialProgressSchema),
 });
 export type SpecRollout = Decoded<typeof specRolloutSchema>;
 

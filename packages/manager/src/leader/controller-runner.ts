@@ -33,6 +33,7 @@ export interface ControllerRunnerOptions {
 export class ControllerRunner {
   readonly #options: ControllerRunnerOptions;
   readonly #controllers: readonly Controller[];
+  readonly #leaderSince: number;
   readonly #busy = new Set<string>();
   /** The index of the controller that starts the next time slice, or 0 between rounds. */
   #next = 0;
@@ -48,6 +49,7 @@ export class ControllerRunner {
   constructor(options: ControllerRunnerOptions, controllers: readonly Controller[]) {
     this.#options = options;
     this.#controllers = controllers;
+    this.#leaderSince = options.time.now();
     this.changed();
   }
 
@@ -106,7 +108,8 @@ export class ControllerRunner {
   #run({ name, decide }: Controller): void {
     const { view, clock, time, random, metrics, coldStart } = this.#options;
     const newId = (): string => random.id();
-    const context = { view, now: time.now(), wall: clock.wall(), newId, coldStart };
+    const leaderSince = this.#leaderSince;
+    const context = { view, now: time.now(), wall: clock.wall(), newId, leaderSince, coldStart };
     const { commands, again } = decide(context);
     metrics.count("skein_controller_runs_total", 1, { controller: name });
     if (commands.length > 0) this.#propose(name, commands);

@@ -109,6 +109,10 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["trials", (command) => command.kind === "update-service" && command.trialMs !== undefined],
   ["trials", (command) => command.kind === "hold-service" && command.change?.trialMs !== undefined],
   [
+    "trials",
+    (command) => command.kind === "fill-slots" && command.items.some((item) => item.keepsVersion),
+  ],
+  [
     "readOnlyClients",
     (command) => command.kind === "add-client" && command.client.readOnly === true,
   ],

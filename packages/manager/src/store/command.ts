@@ -235,6 +235,8 @@ const simpleCommandSchema = variant("kind", [
         servesUntil: v.exactOptional(count),
         /** The slot's previous task becomes a fallback and is not stopped (`Task.fallback`). */
         keepsFallback: v.exactOptional(v.literal(true)),
+        /** The new task gets the spec of the slot's previous task, and not the service's. */
+        keepsVersion: v.exactOptional(v.literal(true)),
         /** The node of a new slot of a global service. An existing slot keeps its node. */
         pinnedTo: v.exactOptional(id<NodeId>()),
       }),

@@ -29,6 +29,8 @@ export interface ControllerContext {
   readonly wall: number;
   /** Fresh ids for new tasks. */
   readonly newId: () => string;
+  /** When this manager became the leader, on the same clock as `now`. */
+  readonly leaderSince?: number;
   readonly coldStart?: ColdStart | undefined;
 }
 

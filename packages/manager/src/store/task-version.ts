@@ -29,7 +29,7 @@ export function isTaskUpToDate(view: ClusterView, service: Service, task: Task):
 }
 
 /** True if no secret or config of the task has changed. The spec holds only their ids. */
-function hasCurrentFiles(view: ClusterView, { spec, taskIndex }: Task): boolean {
+export function hasCurrentFiles(view: ClusterView, { spec, taskIndex }: Task): boolean {
   return (spec.process.files ?? []).every(({ kind, id }) => {
     const row = kind === "config" ? view.configs.get(configId(id)) : view.secrets.get(secretId(id));
     return row !== undefined && row.version <= taskIndex;

@@ -17,6 +17,7 @@ import { waitForLastOutput } from "./last-output.ts";
 import { PortHint } from "./port-hint.ts";
 import { type EstimateOptions, RolloutEstimator } from "./rollout-fallback.ts";
 import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
+import { formatTrialProgress, TrialNotices } from "./trial-notices.ts";
 import { fetchPublishedHost, formatServiceUrls } from "./urls.ts";
 import { WaitReasons } from "./wait-reasons.ts";
 
@@ -72,6 +73,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   const estimator = new RolloutEstimator(options);
   const reasons = new WaitReasons(name);
   const portHint = new PortHint(name, options.portHint);
+  const trial = new TrialNotices(name);
   try {
     for (;;) {
       const explained = await fetchExplanation(options);
@@ -82,6 +84,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       const { kind, rollout } = result;
       if (kind === "superseded") throw createSupersededError(name);
       if (kind === "failed") return await failWithOutput(options, result, explained);
+      if (!options.quiet) printNotices(progress, trial.check(rollout.trial));
       if (kind === "complete") return await describeResult(options, rollout, explained, progress);
       const line = formatProgress(result, explained);
       if (kind === "timed-out") {
@@ -183,7 +186,8 @@ function printNotices(progress: ProgressLine, lines: readonly string[]): void {
 
 /** "2 of 3 running, updating" */
 function formatProgress({ rollout, rollback }: WatchResult, { job }: ExplainResponse): string {
-  const { cause, reason, ready, completed, desired } = rollout;
+  const { cause, reason, ready, completed, desired, trial } = rollout;
+  if (trial && !trial.ended) return formatTrialProgress(trial);
   const detail = reason === undefined ? "" : ` (${reason})`;
   if (cause === "held") return `the update held${detail}`;
   const count = `${ready + completed} of ${desired} ${job === undefined ? "running" : "complete"}`;

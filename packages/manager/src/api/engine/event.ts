@@ -12,6 +12,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
+import { isDeepEqual } from "../../store/compare.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
 import { taskToContainer } from "../tasks.ts";
@@ -80,6 +81,9 @@ function rowEvent<Row extends Node | Config | Secret>(
 function serviceEvent(change: RowChange, now: number): ApiEvent | undefined {
   const [before, after] = rows<Service>(change);
   if (before?.removed === true) return undefined;
+  const isTrialReport =
+    before?.specIndex === after?.specIndex && !isDeepEqual(before?.trial, after?.trial);
+  if (isTrialReport) return undefined;
   const isRemoved = after === undefined || after.removed === true;
   return {
     type: "service",

@@ -146,7 +146,7 @@ function updateStatus(status: UpdateStatus, hasCodes = false): ApiUpdateStatus {
       ? {}
       : { CompletedAt: formatWallTime(status.completedAt) }),
     Message:
-      failed && status.reason?.startsWith(MISSED_DEADLINE_PREFIX)
+      failed && (status.cause ?? status.reason?.startsWith(MISSED_DEADLINE_PREFIX))
         ? `${status.message}: ${status.reason}`
         : status.message,
     ...(FailedTask === undefined ? {} : { FailedTask }),

@@ -37,6 +37,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
 import { listAcmeHosts, readAccountThumbprint } from "../../acme/records.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isOnTrial } from "../orchestrator/trial.ts";
 import type { TableSource } from "./broadcast-table.ts";
 import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
 
@@ -124,12 +125,25 @@ export function getTaskRoutingRole({ desired, nodeId, address, status }: Task): 
 function resolveRouteRole(view: ClusterView, task: Task): TaskRoutingRole {
   const role = getTaskRoutingRole(task);
   if (role === "none") return isStoppedWithNode(view, task) ? "expected" : role;
-  if (isOnReadyNode(view, task)) return role;
+  if (isOnReadyNode(view, task))
+    return hasFailedTrial(view, task) ? FAILED_TRIAL_ROLES[role] : role;
   // `inRotation: false` counts too: the task may only have been busy at its last report.
   const { state, inRotation } = task.status;
   const hasServed = state === "running" && inRotation !== undefined;
   if (hasServed || role === "suspect") return "suspect";
   return mayBootWithoutLeader(task.nodeId && view.nodes.get(task.nodeId)) ? "expected" : "none";
+}
+
+/** An expected task would get traffic by gossip, before the leader could suspect it. */
+const FAILED_TRIAL_ROLES = { backend: "suspect", suspect: "suspect", expected: "none" } as const;
+
+/** True if the task's update paused in its trial, and an old task can take its requests. */
+function hasFailedTrial(view: ClusterView, task: Task): boolean {
+  const service = view.services.get(task.serviceId);
+  if (service?.updateStatus?.state !== "paused" || !isOnTrial(service, task)) return false;
+  return view
+    .tasksOfService(service.id)
+    .some((other) => !isOnTrial(service, other) && getTaskRoutingRole(other) === "backend");
 }
 
 function isOnReadyNode(view: ClusterView, { nodeId }: Task): boolean {
@@ -173,7 +187,9 @@ function toBackend(view: ClusterView, task: Task): readonly RouteBackend[] {
   const named = networks === undefined ? {} : hostnameField(task, node);
   const listening = listens === undefined ? {} : { listens };
   const where = { taskId, nodeId, dataAddress, address };
-  return [{ ...where, ...overlay, ...named, ...listening, ...suspectField(view, task) }];
+  const service = view.services.get(task.serviceId);
+  const trial = service && isOnTrial(service, task) && { trial: true as const };
+  return [{ ...where, ...overlay, ...named, ...listening, ...suspectField(view, task), ...trial }];
 }
 
 /** The longest name in DNS. */
@@ -197,7 +213,9 @@ function hostnameField(task: Task, node: Node): Pick<RouteBackend, "hostname"> {
 /** `node` takes precedence, so that workers check whether they reach the node. */
 function suspectField(view: ClusterView, task: Task): Pick<RouteBackend, "suspect"> {
   if (!isOnReadyNode(view, task)) return { suspect: "node" };
-  return task.status.unhealthy === true ? { suspect: "unhealthy" } : {};
+  return task.status.unhealthy === true || hasFailedTrial(view, task)
+    ? { suspect: "unhealthy" }
+    : {};
 }
 
 function isSame(a: object, b: object): boolean {

@@ -23,6 +23,8 @@ export interface ReplacementTask {
   readonly servesUntil?: StoreTime;
   /** The old task becomes a fallback (fallback.ts). */
   readonly keepsFallback?: true;
+  /** The new task gets the old task's version (trial.ts). */
+  readonly keepsVersion?: true;
   readonly reason: string;
 }
 

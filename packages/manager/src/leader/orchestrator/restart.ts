@@ -35,6 +35,7 @@ import {
   listSlotStates,
   type SlotState,
 } from "./slot-state.ts";
+import { keepsOldVersion } from "./trial.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { countUnhealthyReplacements, countUnhealthyStops } from "./unhealthy.ts";
 
@@ -90,7 +91,12 @@ function planSuccessor(
 ): FillSlotItem {
   const { view, now, newId } = context;
   const reason = isStoppedLocally(view, task) ? LOCAL_STOP_REASON : cause;
-  const successor = { taskId: taskId(newId()), failures: retry?.failures ?? 0, reason };
+  const successor = {
+    taskId: taskId(newId()),
+    failures: retry?.failures ?? 0,
+    reason,
+    ...(task && keepsOldVersion(view, service, task) && { keepsVersion: true as const }),
+  };
   if (startFirst) {
     const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
     return buildFillSlotItem(service, slot, { ...successor, servesUntil });

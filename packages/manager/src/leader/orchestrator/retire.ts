@@ -22,10 +22,12 @@ import {
   isTaskWanted,
   listSlotStates,
 } from "./slot-state.ts";
+import { isOnTrial } from "./trial.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { getUpdateConfig } from "./update-config.ts";
+import { getServingSince } from "./update-phase.ts";
 
-/** Longest time the old task of a start-first update keeps serving beside the new task. */
+/** Longest time the old task of a start-first update serves beside a task not on trial. */
 const UPDATE_OVERLAP_MS_MAX = 5000;
 
 const cache = createServiceCache();
@@ -46,6 +48,7 @@ function decideService({ view, now }: ControllerContext, service: Service): Cont
       const serves = other.status.state === "running";
       const startsFirst = isStartFirst(service, other, task);
       if (serves && startsFirst && !canReplacePredecessor(view, task)) continue;
+      if (serves && startsFirst && isOnTrial(service, task) && !isOnDrained(view, other)) continue;
       if (serves && hasTraffic(view, service, other)) continue;
       const until = serves ? staysUntil(view, service, { slot, task, other }) : undefined;
       if (until !== undefined && until > now) again = earlierDeadline(again, until);
@@ -100,12 +103,12 @@ function isStartFirst(service: Service, old: Task, task: Task | undefined): task
 }
 
 /**
- * The time until which the new task must run before the old task is stopped. A program without a
+ * The time until which the new task must serve before the old task is stopped. A program without a
  * port is briefly in rotation (gets traffic) even if it exits at once.
  */
-function provenAt(service: Service, { stateSince }: Task): StoreTime {
+function provenAt(service: Service, task: Task): StoreTime {
   const { monitorMs } = getUpdateConfig(service);
-  return storeTime(stateSince + Math.min(monitorMs, UPDATE_OVERLAP_MS_MAX));
+  return storeTime(getServingSince(task) + Math.min(monitorMs, UPDATE_OVERLAP_MS_MAX));
 }
 
 /**

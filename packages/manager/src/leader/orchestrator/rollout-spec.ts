@@ -7,6 +7,7 @@ import { taskId } from "@skein/common/ids";
 import { findFailedTask, type Service, type UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Task, taskName } from "@skein/common/model/task";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { getDisplayError } from "../../store/display-text.ts";
 import { cacheByService } from "../../store/service-cache.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
@@ -23,6 +24,7 @@ import {
   type SlotRollout,
 } from "./rollout-slot.ts";
 import { isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
+import { isUpdateRunning } from "./update-config.ts";
 
 export interface SlotsRollout {
   readonly rollout: SpecRollout;
@@ -63,7 +65,7 @@ function checkService(view: ClusterView, service: Service): SlotsRollout {
       rollout: { state: "failed", ...counts, cause, ...describeFailedUpdate(view, status) },
     };
   }
-  const isRunning = status?.state === "updating" || status?.state === "rollback_started";
+  const isRunning = isUpdateRunning(service) || isTrialOpen(service.trial);
   if (!isRunning && !hasOldTask && !isAwaitingCutover(service)) {
     return combineSlots([...slots, ...pending], counts);
   }

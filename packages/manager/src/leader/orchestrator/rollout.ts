@@ -17,6 +17,7 @@ import { explainDependencyWait } from "../scheduler/dependencies.ts";
 import { listUnmetDependencies, type UnmetDependency } from "./dependencies.ts";
 import { describeFailedUpdate, getSlotsRollout } from "./rollout-spec.ts";
 import { listBlockingJobTasks } from "./running-jobs.ts";
+import { describeTrial } from "./trial.ts";
 
 interface Context {
   readonly view: ClusterView;
@@ -32,7 +33,8 @@ export function getRollout(view: ClusterView, service: Service, now: StoreTime):
 function decideRollout(context: Context, service: Service): Rollout {
   context.visited.add(service);
   const { held } = service;
-  const current = decideCurrent(context, service);
+  const trial = describeTrial(context.view, service, context.now);
+  const current = { ...decideCurrent(context, service), ...(trial && { trial }) };
   const request =
     held === undefined ? findRollback(context.view, service) : checkHeld(context, service, held);
   if (request === undefined) return current;

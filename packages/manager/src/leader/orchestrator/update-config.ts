@@ -21,6 +21,10 @@ export function isRollback({ updateStatus }: Service): boolean {
   return updateStatus?.state.startsWith("rollback") === true;
 }
 
+export function isUpdateRunning({ updateStatus }: Service): boolean {
+  return updateStatus?.state === "updating" || updateStatus?.state === "rollback_started";
+}
+
 /** A service that is updated blue-green is also rolled back blue-green. */
 export function getUpdateConfig(service: Service): UpdateConfig {
   const { update, rollback } = service.spec;

@@ -6,8 +6,14 @@
  * its update hangs forever if the new task cannot be placed.)
  */
 
-import type { Service } from "@skein/common/model/service";
-import { hasWarningCode, type Task, type TaskStatus } from "@skein/common/model/task";
+import { hasFeature } from "@skein/common/model/features";
+import type { Service, UpdateStatus } from "@skein/common/model/service";
+import {
+  hasWarningCode,
+  MACHINE_LOST_SUFFIX,
+  type Task,
+  type TaskStatus,
+} from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type StoreTime, storeTime } from "@skein/common/time";
@@ -26,7 +32,7 @@ import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
-import { getUpdateConfig } from "./update-config.ts";
+import { getUpdateConfig, isUpdateRunning } from "./update-config.ts";
 
 /** An update's new task fails after this time if it listens elsewhere or its port is taken. */
 const UPDATE_WRONG_PORT_MS_MAX = 10_000;
@@ -41,8 +47,17 @@ export type SlotUpdatePhase =
   /** The task has the current version but is not in rotation yet. It fails at `until`. */
   | { readonly kind: "waiting"; readonly until: StoreTime }
   | { readonly kind: "failed"; readonly task: Task }
-  /** The task is in rotation and has run since `since`, or ended then without failing. */
+  /** The task is in rotation and has served since `since`, or ended then without failing. */
   | { readonly kind: "settled"; readonly since: StoreTime };
+
+export interface SlotProgress {
+  readonly state: SlotState;
+  readonly phase: SlotUpdatePhase;
+}
+
+export function isUnfinished({ phase: { kind } }: SlotProgress): boolean {
+  return kind === "stale" || kind === "moving" || kind === "waiting";
+}
 
 export function getUpdatePhase(
   { view, now }: ControllerContext,
@@ -57,12 +72,23 @@ export function getUpdatePhase(
   if (isOld && isMoving && !isUnhealthy(task)) return { kind: "moving" };
   if (isOld && !(isServingOrBusy(task) && isTaskUpToDate(view, service, task)))
     return { kind: "stale" };
-  const failed = earlyFailure(view, service, state);
+
+  const attempts = listAttempts(service, state);
+  const failed = findFailure(view, service, state, attempts);
   if (failed !== undefined) return { kind: "failed", task: failed };
-  if (isMoving) return { kind: "moving" };
+
+  // As in Swarm, a slot is done once a task has outlasted the monitor period. Otherwise a program
+  // that exits every few seconds could keep the update open for ever.
+  const lasted = attempts.find((other) => hasFailed(other) && !isMonitored(view, service, other));
+  if (lasted !== undefined && isUpdateRunning(service)) {
+    return { kind: "settled", since: storeTime(service.trial?.since ?? getServingSince(lasted)) };
+  }
+
+  if (isMoving && !isUnhealthy(task)) return { kind: "moving" };
   const isOver = TASK_STATES[task.status.state] > TASK_STATES.running;
-  if (isOver || isServingOrBusy(task))
-    return { kind: "settled", since: storeTime(task.stateSince) };
+  if (isOver) return { kind: "settled", since: storeTime(task.stateSince) };
+  if (isServingOrBusy(task)) return { kind: "settled", since: getServingSince(task) };
+
   const until = storeTime(Math.max(getDeadline(service, task), getHeldDeadline(state, task)));
   if (until > now) return { kind: "waiting", until };
   // A task that got stuck in an earlier attempt is replaced when the user resends the update.
@@ -74,43 +100,65 @@ function isCurrentAttempt({ specIndex }: Service, { version }: Task): boolean {
   return version > specIndex;
 }
 
-/**
- * Finds a task of this version that is unhealthy, or that ended before its monitor period was over.
- * Failures from an earlier attempt at the same update do not count again. Nor does a
- * failure on a joined machine, while the slot goes on to try other nodes.
- */
-function earlyFailure(view: ClusterView, service: Service, state: SlotState): Task | undefined {
-  const { slot, task, others } = state;
-  const tasks = task === undefined ? others() : [...others(), task];
-  const isRetried = (other: Task): boolean =>
-    countSpareAttempts(view, other) >= Math.max(slot.failures, 1) &&
-    (other !== task || decideSlot(view, state).kind === "replace");
-  return tasks.find(
-    (other) =>
-      other.taskIndex === service.taskIndex &&
-      isCurrentAttempt(service, other) &&
-      (isUnhealthy(other) ||
-        (hasFailed(other) && isMonitored(service, other) && !isRetried(other))),
+/** The slot's tasks of this version, oldest first, without those of an earlier attempt at it. */
+function listAttempts(service: Service, { task, others }: SlotState): readonly Task[] {
+  return others()
+    .concat(task ?? [])
+    .filter((other) => other.taskIndex === service.taskIndex && isCurrentAttempt(service, other));
+}
+
+/** Finds a task that is unhealthy, or that ended while it was monitored. */
+function findFailure(
+  view: ClusterView,
+  service: Service,
+  state: SlotState,
+  attempts: readonly Task[],
+): Task | undefined {
+  // A failure on a joined machine does not count while the slot goes on to try other nodes.
+  const isRetried = (task: Task): boolean =>
+    countSpareAttempts(view, task) >= Math.max(state.slot.failures, 1) &&
+    (task !== state.task || decideSlot(view, state).kind === "replace");
+  const [first, second] = attempts.filter(
+    (task) =>
+      isUnhealthy(task) ||
+      (hasFailed(task) && isMonitored(view, service, task) && !isRetried(task)),
   );
+
+  // A check that once passed may have failed with the database. The task's replacement decides.
+  const mayBeShared = first?.status.unhealthy === true && first.servingSince !== undefined;
+  return service.trial !== undefined && mayBeShared ? second : first;
 }
 
-function hasFailed(task: Task): boolean {
-  const { state } = task.status;
-  return hasExitedOnItsOwn(state) && (state !== "complete" || getRestartCondition(task) === "any");
+/** True if the task ended by its own fault. */
+export function hasFailed(task: Task): boolean {
+  const { state, error } = task.status;
+  if (!hasExitedOnItsOwn(state) || error?.endsWith(MACHINE_LOST_SUFFIX)) return false;
+  return state !== "complete" || getRestartCondition(task) === "any";
 }
 
-/**
- * True if the task's end counts against the update: it came within `monitorMs` of the task's start.
- * Under blue-green, any end before the cutover counts, and the period restarts at the cutover.
- */
-function isMonitored(service: Service, { runningSince, stateSince }: Task): boolean {
-  const { monitorMs } = getUpdateConfig(service);
-  if (runningSince === undefined || isAwaitingCutover(service)) return true;
-  return stateSince - Math.max(runningSince, service.traffic?.since ?? 0) <= monitorMs;
+/** True if the task's end counts against the update. */
+function isMonitored(view: ClusterView, service: Service, task: Task): boolean {
+  const since = hasFeature(view.cluster, "trials") ? task.servingSince : task.runningSince;
+  const hasNeverServed = since === undefined || isAwaitingCutover(service);
+  if (hasNeverServed) return true;
+
+  const isCrashInRelease = service.trial !== undefined && task.status.state !== "complete";
+  if (isCrashInRelease) return true;
+
+  // Under blue-green, the period starts again at the cutover.
+  const servedMs = task.stateSince - Math.max(since, service.traffic?.since ?? 0);
+  return servedMs <= getUpdateConfig(service).monitorMs;
+}
+
+/** For a task that has served. Before command version 16, only its start is known. */
+export function getServingSince({ servingSince, runningSince, stateSince }: Task): StoreTime {
+  return storeTime(servingSince ?? runningSince ?? stateSince);
 }
 
 function getDeadline(service: Service, task: Task): StoreTime {
-  return storeTime(task.stateSince + getTimeoutMs(service, task));
+  // A task that leaves the rotation late in a long trial gets its time to return, too.
+  const trialMs = task.servingSince === undefined ? 0 : (service.trial?.durationMs ?? 0);
+  return storeTime(task.stateSince + trialMs + getTimeoutMs(service, task));
 }
 
 /**
@@ -143,18 +191,17 @@ export function listensOnWrongAddress(status: TaskStatus): boolean {
   return hasWarningCode(status, "wrong-address") || hasWarningCode(status, "port-taken");
 }
 
-/** Begins the reason of a failure that Swarm does not have, and that no task's error shows. */
+/** Before command version 16, only this start of its reason shows the cause `deadline`. */
 export const MISSED_DEADLINE_PREFIX = "at the update's deadline: ";
 
 /** Why the task fails its update. */
-export function explainUpdateFailure(task: Task): string {
+export function explainUpdateFailure(task: Task): Pick<UpdateStatus, "reason" | "cause"> {
   const { state, warning, output } = task.status;
-  if (state === "complete") return "it ended with exit code 0 but should keep running";
+  if (state === "complete") return { reason: "it ended with exit code 0 but should keep running" };
   const error = getDisplayError(task.status);
-  if (isTerminal(state) || isUnhealthy(task)) return error ?? state;
-  const cause = error ?? (state === "running" ? (warning ?? "not in rotation") : state);
-  return `${MISSED_DEADLINE_PREFIX}${cause}${output ? ` (${output})` : ""}`.slice(
-    0,
-    SHORT_TEXT_MAX,
-  );
+  if (isTerminal(state) || isUnhealthy(task)) return { reason: error ?? state };
+
+  const obstacle = error ?? (state === "running" ? (warning ?? "not in rotation") : state);
+  const reason = `${MISSED_DEADLINE_PREFIX}${obstacle}${output ? ` (${output})` : ""}`;
+  return { reason: reason.slice(0, SHORT_TEXT_MAX), cause: "deadline" };
 }

@@ -9,14 +9,16 @@
  * - blue-green: every slot gets a new task at once. When all are in rotation, the traffic switches
  *   to them (store/traffic.ts). The old tasks stay on standby for a while (retire.ts).
  *
+ * A stack's release tries the new version in one slot first (trial.ts).
+ *
  * Invariants:
  *   O9. At most `parallelism` slots are being updated or are in the delay that follows. A slot that
  *       failed under `continue` blocks no other slot. Blue-green removes no capacity, so it has no
  *       such limit.
  *   O10. When more slots have failed than the ratio allows, the failure action is taken before any
  *        further slot is touched. A rollback is never rolled back.
- *   O11. `completed` is written only when every slot is in rotation and has run for the monitor
- *        period, or has failed within the ratio.
+ *   O11. `completed` is written only when every slot has served for the monitor period,
+ *        or has failed within the ratio.
  *   O16. Traffic switches only to a set whose slots have all settled or failed within the ratio,
  *        and never to a set with no task in rotation.
  */
@@ -26,6 +28,7 @@ import { getLabelDefault } from "@skein/common/model/labels/read";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
+import { isTrialOpen, type Trial } from "@skein/common/model/trial";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -34,17 +37,19 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
+import { decideTrial } from "./trial.ts";
+import { describeEvidence } from "./trial-evidence.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
-import { getUpdateConfig, isRollback } from "./update-config.ts";
-import { explainUpdateFailure, getUpdatePhase, type SlotUpdatePhase } from "./update-phase.ts";
+import { getUpdateConfig, isRollback, isUpdateRunning } from "./update-config.ts";
+import {
+  explainUpdateFailure,
+  getUpdatePhase,
+  isUnfinished,
+  type SlotProgress,
+} from "./update-phase.ts";
 
 /** How long a blue-green update keeps the old tasks on standby, unless the service sets it. */
 const UPDATE_STANDBY_MS_DEFAULT = getLabelDefault("skein.update.standby");
-
-interface SlotProgress {
-  readonly state: SlotState;
-  readonly phase: SlotUpdatePhase;
-}
 
 const cache = createServiceCache();
 
@@ -59,9 +64,9 @@ function superviseService(context: ControllerContext, service: Service): Control
   if (isJob(service.spec.mode)) return { commands: [] };
   const state = service.updateStatus?.state;
   if (state === "paused" || state === "rollback_paused") return { commands: [] };
-  const isRunning = state === "updating" || state === "rollback_started";
+  const isRunning = isUpdateRunning(service);
   const isOver = !hasOldTask(context, service) && !isAwaitingCutover(service);
-  if (!isRunning && isOver) return { commands: [] };
+  if (!isRunning && isOver && !isTrialOpen(service.trial)) return { commands: [] };
   if (isServiceHeldBySet(context.view, service)) return { commands: [] };
   const slots = listSlotStates(context.view, service).map((slot) => ({
     state: slot,
@@ -76,21 +81,49 @@ function proceed(
   slots: readonly SlotProgress[],
 ): ControllerDecision {
   const failed = slots.flatMap(({ phase }) => (phase.kind === "failed" ? [phase.task] : []));
-  const action = failureAction(service, { failed, slotCount: slots.length });
-  if (action !== undefined) return { commands: [action] };
-  return slots.some(({ phase }) => isUnfinished(phase))
+  const [task] = failed;
+  const { failureAction, maxFailureRatioMilli } = getUpdateConfig(service);
+  const isTolerated =
+    failureAction === "continue" || failed.length * 1000 <= maxFailureRatioMilli * slots.length;
+  if (task !== undefined && !isTolerated) {
+    return { commands: [stopUpdate(service, task, explainUpdateFailure(task))] };
+  }
+
+  if (isTrialOpen(service.trial) && !isAwaitingCutover(service)) {
+    return superviseTrial(context, service, service.trial, slots);
+  }
+  return slots.some(isUnfinished)
     ? replaceStale(context, service, slots)
     : finish(context, service, slots);
+}
+
+function superviseTrial(
+  context: ControllerContext,
+  service: Service,
+  trial: Trial,
+  slots: readonly SlotProgress[],
+): ControllerDecision {
+  const step = decideTrial(context, service, trial, slots);
+  if (step.kind === "start") return replaceStale(context, service, slots, 1);
+
+  if (step.kind === "wait") {
+    const again = earlierDeadline(step.until, replaceStale(context, service, slots, 0).again);
+    return again === undefined ? { commands: [] } : { commands: [], again };
+  }
+
+  if (step.kind === "fail" && getUpdateConfig(service).failureAction !== "continue") {
+    const reason = `in its trial, ${describeEvidence(trial.evidence)}`;
+    return { commands: [stopUpdate(service, step.task, { reason, cause: "requests" })] };
+  }
+
+  const ended = { since: trial.since, ended: true } as const;
+  return { commands: [{ kind: "report-trial", serviceId: service.id, trial: ended }] };
 }
 
 function hasOldTask({ view }: ControllerContext, service: Service): boolean {
   return view
     .slotsOfService(service.id)
     .some(({ taskId }) => (taskId && view.tasks.get(taskId)?.taskIndex) !== service.taskIndex);
-}
-
-function isUnfinished({ kind }: SlotUpdatePhase): boolean {
-  return kind === "stale" || kind === "moving" || kind === "waiting";
 }
 
 /**
@@ -102,10 +135,11 @@ function begin(
   service: Service,
   slots: readonly SlotProgress[],
 ): ControllerDecision {
+  const status: UpdateStatus = { state: "updating", startedAt: 0, message: "update in progress" };
+  if (isTrialOpen(service.trial)) return { commands: [setStatus(service, status)] };
   if (slots.length === 0) return finish(context, service, slots);
   const isStale = slots.some(({ phase }) => phase.kind === "stale");
   if (!isStale && !isAwaitingCutover(service)) return { commands: [] };
-  const status: UpdateStatus = { state: "updating", startedAt: 0, message: "update in progress" };
   const decided = isStale
     ? replaceStale(context, service, slots)
     : proceed(context, { ...service, updateStatus: status }, slots);
@@ -114,11 +148,12 @@ function begin(
   return { ...decided, commands: [setStatus(service, status), ...decided.commands] };
 }
 
-/** Replaces as many stale slots as `parallelism` leaves room for (O9). */
+/** Replaces as many stale slots as `parallelism` leaves room for (O9), up to `limit`. */
 function replaceStale(
   context: ControllerContext,
   service: Service,
   slots: readonly SlotProgress[],
+  limit = slots.length,
 ): ControllerDecision {
   const { parallelism, delayMs, order } = getUpdateConfig(service);
   let busy = 0;
@@ -137,7 +172,7 @@ function replaceStale(
   const stale = slots.filter(({ phase }) => phase.kind === "stale").map(({ state }) => state);
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
-  const commands = replaceSlots(context, service, stale.slice(0, free));
+  const commands = replaceSlots(context, service, stale.slice(0, Math.min(free, limit)));
   return again === undefined ? { commands } : { commands, again };
 }
 
@@ -182,19 +217,15 @@ function cutOver(service: Service, slots: readonly SlotProgress[]): Command {
   return { ...command, standbyMs: service.spec.standbyMs ?? UPDATE_STANDBY_MS_DEFAULT };
 }
 
-interface Failures {
-  readonly failed: readonly Task[];
-  readonly slotCount: number;
-}
-
-/** Returns undefined if failures are within the ratio or the action is `continue` (O10). */
-function failureAction(service: Service, { failed, slotCount }: Failures): Command | undefined {
-  const { failureAction: action, maxFailureRatioMilli } = getUpdateConfig(service);
-  const [task] = failed;
-  if (task === undefined || action === "continue") return undefined;
-  if (failed.length * 1000 <= maxFailureRatioMilli * slotCount) return undefined;
+/** Takes the failure action, which is not `continue` (O10). */
+function stopUpdate(
+  service: Service,
+  task: Task,
+  why: Pick<UpdateStatus, "reason" | "cause">,
+): Command {
+  const { failureAction: action } = getUpdateConfig(service);
   const because = `due to failure or early termination of task ${task.id}`;
-  const status = { ...keepStart(service), failedTask: task.id, reason: explainUpdateFailure(task) };
+  const status = { startedAt: keepStart(service).startedAt, failedTask: task.id, ...why };
   if (isRollback(service)) {
     const message = `rollback paused ${because}`;
     return setStatus(service, { ...status, state: "rollback_paused", message });
@@ -208,8 +239,13 @@ function failureAction(service: Service, { failed, slotCount }: Failures): Comma
 }
 
 function keepStart(service: Service): Omit<UpdateStatus, "state" | "message"> {
-  const { startedAt = 0, failedTask, reason } = service.updateStatus ?? {};
-  return { startedAt, ...(failedTask && { failedTask }), ...(reason && { reason }) };
+  const { startedAt = 0, failedTask, reason, cause } = service.updateStatus ?? {};
+  return {
+    startedAt,
+    ...(failedTask && { failedTask }),
+    ...(reason && { reason }),
+    ...(cause && { cause }),
+  };
 }
 
 function setStatus(

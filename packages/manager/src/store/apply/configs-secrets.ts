@@ -1,6 +1,7 @@
 /** Commands that create, update and remove configs and secrets. */
 
 import type { Service } from "@skein/common/model/service";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { isDeepEqual } from "../compare.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import {
@@ -115,8 +116,9 @@ function usesSecretOrConfig(service: Pick<Service, "spec">, id: string): boolean
 }
 
 function markOutdated(draft: StoreDraft, service: Service): void {
-  const { index } = draft.ctx;
-  const { updateStatus: _cleared, traffic: _held, ...rest } = service;
-  const next = { ...rest, specIndex: index, taskIndex: index };
+  const { index, time } = draft.ctx;
+  const { updateStatus: _cleared, traffic: _held, trial, ...rest } = service;
+  const restarted = isTrialOpen(trial) && { trial: { since: time, durationMs: trial.durationMs } };
+  const next = { ...rest, ...restarted, specIndex: index, taskIndex: index };
   draft.services.put({ ...next, ...trafficAfterUpdate(service, next) });
 }

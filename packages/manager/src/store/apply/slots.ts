@@ -13,6 +13,7 @@ import {
 } from "../task-writes.ts";
 
 type FillItem = CommandOf<"fill-slots">["items"][number];
+type TaskVersion = Pick<Task, "taskIndex" | "spec" | "ports">;
 
 /** Gives slots a new task each, and allocates the tasks' addresses. */
 export const applyFillSlots: CommandHandler<"fill-slots"> = (draft, command) => {
@@ -47,10 +48,11 @@ function fillSlot(draft: StoreDraft, service: Service, item: FillItem): void {
   const { slot, taskId, failures, startAt, reason } = item;
   const old = draft.slots.get(slotKey(service.id, slot));
   const previous = old?.taskId === undefined ? undefined : draft.tasks.get(old.taskId);
+  const version = (item.keepsVersion && previous) || { ...service, spec: service.spec.task };
   const { servesUntil = old?.servesUntil } = item;
   if (previous !== undefined && item.keepsFallback && isActiveTask(previous)) {
     draft.tasks.put({ ...previous, fallback: true });
-  } else if (previous !== undefined && !mayKeepServing(service, previous)) {
+  } else if (previous !== undefined && !mayKeepServing(version, previous)) {
     if (item.servesUntil === undefined) advanceDesiredState(draft, previous, "shutdown");
   }
   const next: Slot = {
@@ -67,7 +69,7 @@ function fillSlot(draft: StoreDraft, service: Service, item: FillItem): void {
   };
   draft.slots.put(next);
   draft.tasks.put({
-    ...newTask(draft, service, item),
+    ...newTask(draft, service, version, item),
     ...pinnedField(next),
     ...iterationField(service),
   });
@@ -87,12 +89,12 @@ function iterationField({ job }: Service): { readonly iteration?: number } {
  * the update order asks it to stop. A task of the same version is stopped here, unless the item has
  * `servesUntil`.
  */
-function mayKeepServing(service: Service, previous: Task): boolean {
-  return isActiveTask(previous) && previous.taskIndex !== service.taskIndex;
+function mayKeepServing(next: TaskVersion, previous: Task): boolean {
+  return isActiveTask(previous) && previous.taskIndex !== next.taskIndex;
 }
 
-function newTask(draft: StoreDraft, service: Service, item: FillItem): Task {
-  const addresses = draft.takeAddresses(service.spec.task.networks ?? []);
+function newTask(draft: StoreDraft, service: Service, version: TaskVersion, item: FillItem): Task {
+  const addresses = draft.takeAddresses(version.spec.networks ?? []);
   const at = draft.ctx.wall;
   return {
     id: item.taskId,
@@ -102,9 +104,9 @@ function newTask(draft: StoreDraft, service: Service, item: FillItem): Task {
     serviceName: service.spec.name,
     slot: item.slot,
     generation: item.generation + 1,
-    taskIndex: service.taskIndex,
-    spec: service.spec.task,
-    ports: service.ports,
+    taskIndex: version.taskIndex,
+    spec: version.spec,
+    ports: version.ports,
     desired: item.desired,
     ...(addresses.ok ? addresses.value : {}),
     status: addresses.ok

@@ -1,0 +1,63 @@
+/** Judges the requests of a trial, and puts them into words. */
+import type { RequestTally, TrialEvidence } from "@skein/common/model/trial";
+
+const FAILURES_MIN = 3;
+/** On a busy site, even a difference that nobody would notice is significant. */
+const RATE_MARGIN = 0.05;
+/** The evidence is judged many times in one trial, so each test must be strict. */
+const CHANCE_MAX = 0.001;
+
+const NONE: RequestTally = { requests: 0, failures: 0 };
+export const NO_EVIDENCE: TrialEvidence = { new: NONE, old: NONE, alone: NONE };
+
+/** True if the new tasks fail clearly more of their requests than the old tasks do. */
+export function isClearlyWorse({ new: next, old }: TrialEvidence = NO_EVIDENCE): boolean {
+  if (next.failures < FAILURES_MIN || old.requests === 0) return false;
+  if (next.failures / next.requests < old.failures / old.requests + RATE_MARGIN) return false;
+  return getChance(next, old) < CHANCE_MAX;
+}
+
+/**
+ * Fisher's exact test, one-sided: the chance that at least this many of all failures fall to the
+ * new tasks, if both versions are equally good.
+ */
+export function getChance(next: RequestTally, old: RequestTally): number {
+  const failures = next.failures + old.failures;
+  let term = Math.exp(
+    logChoose(next.requests, next.failures) +
+      logChoose(old.requests, old.failures) -
+      logChoose(next.requests + old.requests, failures),
+  );
+
+  let sum = 0;
+  for (let own = next.failures; term > 0; own += 1) {
+    sum += term;
+    const others = failures - own;
+    term *= ((next.requests - own) * others) / ((own + 1) * (old.requests - others + 1));
+  }
+  return sum;
+}
+
+function logChoose(total: number, chosen: number): number {
+  let sum = 0;
+  for (let at = 1; at <= chosen; at += 1) sum += Math.log((total - chosen + at) / at);
+  return sum;
+}
+
+/** "4 of 4 requests failed, against 0 of 12 on the old version" */
+export function describeEvidence(evidence: TrialEvidence = NO_EVIDENCE): string {
+  const { new: next, old } = evidence;
+  const { requests, failures } = addTallies(next, evidence.alone);
+  if (requests === 0) return "no HTTP requests to judge";
+
+  const own = `${failures} of ${requests} requests failed`;
+  if (next.requests === 0) return `${own}, with no old task to compare`;
+
+  const worstCase = { new: { ...next, failures: next.requests }, old: { ...old, failures: 0 } };
+  if (!isClearlyWorse({ ...evidence, ...worstCase })) return `${own}, too few requests to judge`;
+  return `${own}, against ${old.failures} of ${old.requests} on the old version`;
+}
+
+export function addTallies(a: RequestTally, b: RequestTally): RequestTally {
+  return { requests: a.requests + b.requests, failures: a.failures + b.failures };
+}
