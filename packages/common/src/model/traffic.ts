@@ -68,10 +68,13 @@ const SERVICE_COUNTERS: Readonly<Record<string, ServiceCounter>> = {
   skein_ingress_retries_total: "retries",
   skein_ingress_failures_total: "failures",
 };
-const TASK_COUNTERS: Readonly<Record<string, "requests" | "errors" | "open">> = {
+const TASK_COUNTERS: Readonly<Record<string, Exclude<keyof TaskTraffic, "task" | "service">>> = {
   skein_task_requests_total: "requests",
   skein_task_errors_total: "errors",
   skein_task_open: "open",
+  skein_task_answered_total: "answered",
+  skein_task_failed_total: "failed",
+  skein_task_stalled: "stalled",
 };
 
 /** Ignores lines that are not about published ports. */

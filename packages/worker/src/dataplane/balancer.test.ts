@@ -1,6 +1,10 @@
 import { nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
 import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
-import { type BalancingPolicy, DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
+import {
+  type BalancingPolicy,
+  DEFAULT_INGRESS,
+  type IngressOptions,
+} from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
@@ -298,6 +302,90 @@ describe("the policy prefer-local", () => {
     expect(pickMany(balancer, 4).toSorted().join(" ")).to.equal("a1 a1 c1 c1");
     balancer.succeeded(taskId("b1"));
     expect(pickMany(balancer, 2)).to.deep.equal(["b1", "b1"]);
+  });
+});
+
+describe("balancer during a trial (B7)", () => {
+  /** The task "m" is on trial, on another node. */
+  function table(tasks: string, options: Partial<IngressOptions> = {}): ServiceRoute[] {
+    const web = route("web", [...tasks]);
+    const backends = web.backends.map((backend) =>
+      backend.taskId === "m" ? { ...backend, nodeId: nodeId("n2"), trial: true as const } : backend,
+    );
+    return [{ ...web, backends, ingress: { ...DEFAULT_INGRESS, ...options } }];
+  }
+
+  function onTrial(...args: Parameters<typeof table>): Balancer {
+    const balancer = new Balancer("n1");
+    balancer.replace(table(...args), T0);
+    return balancer;
+  }
+
+  const count = (picks: readonly string[], task = "m") =>
+    picks.filter((each) => each === task).length;
+
+  for (const options of [
+    {},
+    { policy: "least-connections" },
+    { policy: "power-of-two" },
+    { prefersLocal: true },
+  ] as const) {
+    it(`gives even a loaded task its share with ${JSON.stringify(options)}`, () => {
+      for (const [tasks, share] of [
+        ["am", 100],
+        ["abmz", 100],
+        ["abcdmxyz", 50],
+      ] as const) {
+        const balancer = onTrial(tasks, options);
+        balancer.count(taskId("m"), true, 1);
+        const picks = pickMany(balancer, 400);
+        expect(count(picks)).to.be.closeTo(share, 2);
+        expect(picks.join("")).to.not.match(/mm|[^m]{13}/);
+      }
+    });
+  }
+
+  it("keeps the share and the others' turns while the table changes", () => {
+    const balancer = onTrial("abmz");
+    const picks = Array.from({ length: 80 }, () => {
+      balancer.replace(table("abmz"), T0);
+      return pickBySource(balancer, "");
+    });
+    for (const task of "abmz") expect(count(picks, task)).to.be.closeTo(20, 1);
+  });
+
+  it("shows it every path of a client that cycles through four", () => {
+    const paths = pickMany(onTrial("am"), 80).flatMap((task, at) => (task === "m" ? [at % 4] : []));
+    expect(new Set(paths).size).to.equal(4);
+  });
+
+  it("keeps its turn while it is ejected, and gives it a retry last", () => {
+    const balancer = onTrial("abm");
+    balancer.failed(taskId("m"), T0);
+    expect(pickMany(balancer, 20)).to.not.include("m");
+    balancer.succeeded(taskId("m"));
+    const retry = (tried: string) =>
+      balancer.pick("8080/web", T0, new Set([...tried].map(taskId)))?.backend.taskId;
+    expect([retry("a"), retry("ab"), retry("")]).to.deep.equal(["b", "m", "m"]);
+  });
+
+  it("keeps clients with a sticky cookie", () => {
+    const balancer = onTrial("am", { stickyCookie: "s" });
+    for (const task of "am".repeat(10)) {
+      const cookies = `s=${stickyCookieValue(taskId(task))}`;
+      expect(balancer.pick("8080/web", T0, NONE, { cookies })?.backend.taskId).to.equal(task);
+    }
+  });
+
+  it("moves a fixed quarter of hashed clients, and no others", () => {
+    const pickAll = (balancer: Balancer) =>
+      Array.from({ length: 1000 }, (_, at) => pickBySource(balancer, `client ${at}`));
+    const before = pickAll(onTrial("ab", { policy: "source-hash" }));
+    const balancer = onTrial("abm", { policy: "source-hash" });
+    const picks = pickAll(balancer);
+    expect(count(picks)).to.be.closeTo(250, 40);
+    expect(pickAll(balancer)).to.deep.equal(picks);
+    expect(picks.filter((task, at) => task !== "m" && task !== before[at])).to.deep.equal([]);
   });
 });
 

@@ -13,15 +13,12 @@
  *     get all the load.
  * B5. Nodes start their round robin at different backends.
  * B6. A port that is served stays served while it is in the table, however many ports are added.
+ * B7. Under every policy, tasks on trial get their part of the new clients, up to TRIAL_SHARE_MAX.
  */
 
 import { compareIds, type NodeId, type ServiceId, type TaskId } from "@skein/common/ids";
 import { PUBLISHED_PORTS_MAX } from "@skein/common/limits";
-import {
-  type BalancingPolicy,
-  DEFAULT_INGRESS,
-  type IngressOptions,
-} from "@skein/common/model/ingress-options";
+import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { matchRoutingRule, type RequestTarget } from "@skein/common/model/request-rules";
 import {
   type RouteBackend,
@@ -31,6 +28,7 @@ import {
 } from "@skein/common/model/routes";
 import { type Instant, later } from "@skein/common/time";
 import { selectWithinLimit } from "@skein/common/within-limit";
+import { BALANCING_POLICIES, hashText } from "./balancing-policies.ts";
 import { resolveHostModeOptions } from "./host-mode.ts";
 import { addRedirectRules, listDomainRules } from "./host-rules.ts";
 import { findCookie } from "./http/http-rewrite.ts";
@@ -45,6 +43,13 @@ export const EJECT_MAX_MS = 5000;
  * local task gets every request until it is this far ahead, and heavier traffic uses every replica.
  */
 export const LOCAL_LEAD_MAX = 16;
+/** The largest share of a route's clients that a version on trial can harm. */
+const TRIAL_SHARE_MAX = 1 / 4;
+/**
+ * The fractions of its multiples are spread evenly and have no period. With every fourth request, a
+ * client that cycles through four paths would show only one of them to the task on trial.
+ */
+const GOLDEN_RATIO = 1.618033988749895;
 
 /** A backend with the port to reach it at. */
 export interface PickedBackend {
@@ -86,7 +91,13 @@ export interface PortRoute {
   readonly joined: Map<TaskId, Instant>;
   /** The round-robin position: the index of the next backend. */
   next: number;
+  /** The part of `backends` that is on trial, from 0 to 1. */
+  readonly trialPart: number;
+  /** Counts new clients during a trial. */
+  trialTurn: number;
 }
+
+type BackendFilter = (backend: RouteBackend) => boolean;
 
 const UNKNOWN_CLIENT: ClientInfo = {};
 const ANY_BACKEND = (): boolean => true;
@@ -109,7 +120,7 @@ export class Balancer {
   constructor(self = "") {
     this.#self = self;
     this.#offset = [...self].reduce((sum, char) => sum + (char.codePointAt(0) ?? 0), 0);
-    this.#seed = hashSource(self) | 1;
+    this.#seed = hashText(self) | 1;
   }
 
   /** Replaces the whole serving table. Returns the published TCP ports, sorted. */
@@ -121,6 +132,7 @@ export class Balancer {
     for (const route of [...this.#ports.values(), ...this.#udpPorts.values()].flat()) {
       const before = previous.get(route.key);
       route.next = resumeAt(before, route) ?? this.#offset % route.backends.length;
+      route.trialTurn = before?.trialTurn ?? this.#offset;
       recordJoinTimes(before, route, now);
       this.#routes.set(route.key, route);
     }
@@ -177,7 +189,8 @@ export class Balancer {
     const index = this.#choose(route, { now, tried, asker: client });
     const backend = index === undefined ? undefined : route.backends[index];
     if (index === undefined || backend === undefined) return undefined;
-    route.next = (index + 1) % route.backends.length;
+    const isOutOfTurn = backend.trial === true && route.trialPart < 1;
+    if (!isOutOfTurn) route.next = (index + 1) % route.backends.length;
     return { backend, targetPort: route.targetPort };
   }
 
@@ -232,7 +245,7 @@ export class Balancer {
     { now, tried, asker: client }: { now: Instant; tried: ReadonlySet<TaskId>; asker: ClientInfo },
   ): number | undefined {
     const allHealthy = tried.size === 0 && route.joined.size === 0 && this.#health.isAllHealthy();
-    if (allHealthy) return this.#byPolicy(route, ANY_BACKEND, client);
+    if (allHealthy) return this.#chooseAmong(route, ANY_BACKEND, client, false);
     const untried = (backend: RouteBackend): boolean => !tried.has(backend.taskId); // B1
     const first = this.#isPanic(route, now) ? ["healthy", "ejected"] : ["healthy"];
     const getHealth = (backend: RouteBackend): BackendHealth => this.#health.get(backend, now);
@@ -247,31 +260,72 @@ export class Balancer {
       untried, // B2
     ];
     for (const isEligible of tiers) {
-      const index = this.#byPolicy(route, isEligible, client);
+      const index = this.#chooseAmong(route, isEligible, client, tried.size > 0);
       if (index !== undefined) return index;
     }
     return undefined;
   }
 
-  #byPolicy(
+  #chooseAmong(
     route: PortRoute,
-    isEligible: (backend: RouteBackend) => boolean,
-    { source = "", cookies, request }: ClientInfo,
+    isEligible: BackendFilter,
+    client: ClientInfo,
+    isRetry: boolean,
   ): number | undefined {
-    const { backends, next } = route;
-    const { stickyCookie, policy, prefersLocal } = route.options;
+    const { backends, trialPart } = route;
+    const { stickyCookie } = route.options;
+    const { cookies } = client;
     if (stickyCookie !== undefined && cookies !== undefined) {
       const sticky = findCookie(cookies, stickyCookie);
       const index = backends.findIndex((backend) => stickyCookieValue(backend.taskId) === sticky);
       const known = backends[index];
       if (known !== undefined && isEligible(known)) return index;
     }
+    if (trialPart === 0 || trialPart === 1) return this.#byPolicy(route, isEligible, client);
+
+    return (
+      (isRetry ? undefined : this.#chooseOnTrial(route, isEligible, client)) ??
+      this.#byPolicy(route, (backend) => !backend.trial && isEligible(backend), client) ??
+      this.#byPolicy(route, isEligible, client)
+    );
+  }
+
+  /** B7. Undefined if the client is not in the trial's share. */
+  #chooseOnTrial(
+    route: PortRoute,
+    isEligible: BackendFilter,
+    client: ClientInfo,
+  ): number | undefined {
+    const { backends, trialPart, options } = route;
+    const share = Math.min(trialPart, TRIAL_SHARE_MAX);
+    if (options.policy === "source-hash") {
+      // Only clients that stay with the task after its trial move to it.
+      const index = this.#byPolicy(route, isEligible, client);
+      const isInShare = hashText(client.source ?? "") / 2 ** 32 < share / trialPart;
+      return isInShare && index !== undefined && backends[index]?.trial ? index : undefined;
+    }
+
+    const isDue = (route.trialTurn * GOLDEN_RATIO) % 1 < share;
+    const onTrial: BackendFilter = (backend) => backend.trial === true && isEligible(backend);
+    const index = isDue ? this.#byPolicy(route, onTrial, client) : undefined;
+    // A task that is ejected or in slow start keeps its turn, so that the trial is not starved.
+    if (!isDue || index !== undefined) route.trialTurn += 1;
+    return index;
+  }
+
+  #byPolicy(
+    route: PortRoute,
+    isEligible: BackendFilter,
+    { source = "", request }: ClientInfo,
+  ): number | undefined {
+    const { backends, next } = route;
+    const { policy, prefersLocal } = route.options;
     // Idle WebSockets are no reason to send a request to another node.
     const load = ({ taskId, nodeId }: RouteBackend): number =>
       (prefersLocal && request ? this.openRequests(taskId) : this.load(taskId)) +
       (prefersLocal && nodeId !== this.#self ? LOCAL_LEAD_MAX : 0);
     const random = (bound: number): number => this.#random(bound);
-    const choose = prefersLocal ? leastConnections : BALANCING_POLICIES[policy];
+    const choose = BALANCING_POLICIES[prefersLocal ? "least-connections" : policy];
     return choose({ backends, next, isEligible, load, random, source });
   }
 
@@ -354,7 +408,9 @@ function portRoutes(
       const backends = selectBackendsForPort(sorted, transport, entry.targetPort);
       const before = found.get(port) ?? [];
       const service = { transport, serviceId, serviceName, isHostMode };
-      const portRoute = { backends, joined: new Map(), next: 0, ...service, ...entry };
+      const trialPart = backends.filter(({ trial }) => trial).length / (backends.length || 1);
+      const state = { joined: new Map(), next: 0, trialTurn: 0 };
+      const portRoute = { backends, trialPart, ...state, ...service, ...entry };
       if (before.length === 0) found.set(port, [portRoute]);
       else if (transport === "tcp" && before.every((other) => canSharePort(other, portRoute)))
         before.push(portRoute);
@@ -487,101 +543,9 @@ class EndpointHealth {
   }
 }
 
-/**
- * Balancing policies, which choose the eligible backend that gets the next connection. Each is a
- * function of `BalancingInput`. The only state is the round-robin position and the random
- * generator.
- */
-interface BalancingInput {
-  readonly backends: readonly RouteBackend[];
-  /** The round-robin position. */
-  readonly next: number;
-  readonly isEligible: (backend: RouteBackend) => boolean;
-  /** Connections and requests that this node has open with the task. */
-  readonly load: (backend: RouteBackend) => number;
-  /** Returns an integer from 0 up to, but not including, `bound`. */
-  readonly random: (bound: number) => number;
-  /** The client's address, for a policy that keeps clients with their tasks. */
-  readonly source: string;
-}
-
-/** Each policy returns the chosen backend's index, or undefined if none is eligible. */
-const BALANCING_POLICIES: Readonly<
-  Record<BalancingPolicy, (input: BalancingInput) => number | undefined>
-> = {
-  "round-robin": roundRobin,
-  "least-connections": leastConnections,
-  "power-of-two": powerOfTwo,
-  "source-hash": sourceHash,
-};
-
-function roundRobin({ backends, next, isEligible }: BalancingInput): number | undefined {
-  for (let step = 0; step < backends.length; step += 1) {
-    const index = (next + step) % backends.length;
-    const backend = backends[index];
-    if (backend !== undefined && isEligible(backend)) return index;
-  }
-  return undefined;
-}
-
-/** Ties go round robin. Otherwise an idle service would always use its first task. */
-function leastConnections({
-  backends,
-  next,
-  isEligible,
-  load,
-}: BalancingInput): number | undefined {
-  let best: number | undefined;
-  let least = Number.POSITIVE_INFINITY;
-  for (let step = 0; step < backends.length; step += 1) {
-    const index = (next + step) % backends.length;
-    const backend = backends[index];
-    if (backend === undefined || !isEligible(backend)) continue;
-    const current = load(backend);
-    if (current >= least) continue;
-    [best, least] = [index, current];
-  }
-  return best;
-}
-
-/** Picks the less loaded of two random backends (Mitzenmacher), which is nearly optimal. */
-function powerOfTwo({ backends, isEligible, load, random }: BalancingInput): number | undefined {
-  const open = backends.filter(isEligible);
-  const pick = random(open.length);
-  const first = open[pick];
-  const second = open[(pick + 1 + random(Math.max(open.length - 1, 1))) % open.length];
-  return first && second && backends.indexOf(load(second) < load(first) ? second : first);
-}
-
-/**
- * Rendezvous hashing (Thaler, Ravishankar): removing a task moves only that task's clients, and all
- * nodes agree without coordination.
- */
-function sourceHash({ backends, isEligible, source }: BalancingInput): number | undefined {
-  let best: number | undefined;
-  let highest = -1;
-  backends.forEach((backend, index) => {
-    if (!isEligible(backend)) return;
-    const weight = hashSource(`${source} ${backend.taskId}`);
-    if (weight > highest) [best, highest] = [index, weight];
-  });
-  return best;
-}
-
-/** 32-bit FNV-1a with a final mix, without which the last characters barely affect high bits. */
-function hashSource(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at += 1) {
-    hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
-  }
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
-}
-
 /** The sticky cookie's value for a task. It is a hash, so that task ids are not exposed. */
 export function stickyCookieValue(task: TaskId): string {
-  const high = hashSource(task);
-  const low = hashSource(`${task}#`);
+  const high = hashText(task);
+  const low = hashText(`${task}#`);
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }

@@ -125,6 +125,8 @@ export interface ServingPlan {
   readonly services: ReadonlyMap<string, IngressOptions>;
   /** Tasks in rotation. Pooled connections to any other task are useless. */
   readonly tasks: ReadonlySet<TaskId>;
+  /** Also the suspect tasks, which get no clients while there are better ones. */
+  readonly listedTasks: ReadonlySet<TaskId>;
   /** Nodes that run a task in rotation. */
   readonly nodes: ReadonlySet<NodeId>;
 }
@@ -290,7 +292,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     const published = this.#balancer.replace(routes, now);
     this.#counters.retain(new Set(routes.map((route) => route.name)));
     const loopback = indexLoopbackAddresses(this.#balancer.routes());
-    const plan = buildServingPlan([...this.#balancer.routes()]);
+    const plan = buildServingPlan([...this.#balancer.routes()], routes);
     return [
       { kind: "serve", plan },
       ...this.#ports.reconcile(published, loopback.tcp),
@@ -399,7 +401,10 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   }
 }
 
-function buildServingPlan(routes: readonly PortRoute[]): ServingPlan {
+function buildServingPlan(
+  routes: readonly PortRoute[],
+  table: readonly ServiceRoute[],
+): ServingPlan {
   const ports = new Map<number, IngressOptions["protocol"]>();
   const certificates = new Map<number, readonly string[]>();
   const services = new Map<string, IngressOptions>();
@@ -423,7 +428,10 @@ function buildServingPlan(routes: readonly PortRoute[]): ServingPlan {
   }
   const domains = indexDomainRules(routes.filter(({ transport }) => transport === "tcp"));
   const gated = indexGatedPorts(routes);
-  return { ports, certificates, domains, gated, transparent, services, tasks, nodes };
+  const listedTasks = new Set(
+    table.flatMap(({ backends }) => backends.map(({ taskId }) => taskId)),
+  );
+  return { ports, certificates, domains, gated, transparent, services, tasks, listedTasks, nodes };
 }
 
 function indexGatedPorts(routes: readonly PortRoute[]): ServingPlan["gated"] {

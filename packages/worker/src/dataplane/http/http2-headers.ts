@@ -151,6 +151,16 @@ export function buildGrpcError(status: number, message: string): Http2Headers {
   };
 }
 
+/** UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL and DATA_LOSS. */
+const GRPC_SERVER_ERRORS: readonly unknown[] = ["2", "4", "12", "13", "15"];
+
+/** An HTTP status that blames the same side as a `grpc-status`. */
+export function classifyGrpcStatus(code: unknown): number {
+  if (code === "0") return 200;
+  if (code === GRPC_UNAVAILABLE) return 503;
+  return GRPC_SERVER_ERRORS.includes(code) ? 500 : 400;
+}
+
 type Field = readonly [name: string, value: string];
 
 function toPairs(raw: readonly string[]): readonly Field[] {

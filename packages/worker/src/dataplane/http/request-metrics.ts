@@ -5,6 +5,7 @@
  */
 import { compareIds } from "@skein/common/ids";
 import { METERED_SERVICES_MAX } from "../../limits.ts";
+import type { TaskEvidence } from "./request-evidence.ts";
 
 /** Tasks with their own metrics. Further ones are counted together. */
 const METERED_TASKS_MAX = 1000;
@@ -120,6 +121,29 @@ export class RequestMetrics {
     }
     return stats;
   }
+}
+
+const EVIDENCE_METRICS = [
+  ["answered", "skein_task_answered_total", "counter", "HTTP responses below 400."],
+  ["failed", "skein_task_failed_total", "counter", "HTTP requests that the task failed."],
+  ["stalled", "skein_task_stalled", "gauge", "HTTP requests that have waited for 5 s."],
+] as const;
+
+export function formatEvidenceMetrics(
+  labels: string,
+  evidence: ReadonlyMap<string, Readonly<TaskEvidence>>,
+): string {
+  if (evidence.size === 0) return "";
+  // A task on trial is among the newest.
+  const tasks = [...evidence].slice(-METERED_TASKS_MAX).toSorted(([a], [b]) => compareIds(a, b));
+  const lines = EVIDENCE_METRICS.flatMap(([key, name, type, help]) => [
+    ...head(name, type, help),
+    ...tasks.map(
+      ([task, counts]) =>
+        `${name}{${labels},service="${counts.service}",task="${task}"} ${counts[key]}`,
+    ),
+  ]);
+  return `${lines.join("\n")}\n`;
 }
 
 function head(name: string, type: string, help: string): readonly string[] {

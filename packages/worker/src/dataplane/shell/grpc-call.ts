@@ -8,7 +8,12 @@ import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:
 import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import { buildErrorResponse, describeForwarding, type OwnResponse } from "../http/http-rewrite.ts";
-import { buildGrpcError, buildGrpcRequest, copyHeaders } from "../http/http2-headers.ts";
+import {
+  buildGrpcError,
+  buildGrpcRequest,
+  classifyGrpcStatus,
+  copyHeaders,
+} from "../http/http2-headers.ts";
 import { selectOwnResponseHeaders, setHttp2Headers } from "../http/label-rewrite.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
 import type { ConnectionEnds } from "../ingress-policy.ts";
@@ -22,6 +27,7 @@ import {
   mayReachTask,
   NOT_ADMITTED,
 } from "./request-gate.ts";
+import { RequestWatch } from "./request-watch.ts";
 import { TaskSession } from "./task-session.ts";
 import {
   type BackendRequester,
@@ -51,6 +57,8 @@ export class GrpcCall implements BackendRequester {
   #connect: ConnectEffect | undefined;
   #task: TaskSession | undefined;
   #upstream: ClientHttp2Stream | undefined;
+  /** A stream may rightly wait, so a call never counts as stalled. */
+  #watch: RequestWatch | undefined;
   /** The request's messages so far, kept for a retry. Undefined once a retry is impossible. */
   #replay: Buffer[] | undefined = [];
   #isRequestComplete = false;
@@ -133,6 +141,13 @@ export class GrpcCall implements BackendRequester {
     }
     const task = conn instanceof TaskSession ? conn : new TaskSession(conn);
     this.#task = task;
+    const { method, target } = this.#request.head;
+    const request = { client: this.#origin.client.address, method, target };
+    this.#watch = new RequestWatch(this.#context, task, {
+      service: connect.service,
+      task: connect.taskId,
+      ...request,
+    });
     task.listen({ ...IGNORE_EVENTS, closed: () => this.#sessionClosed(task) });
     if (task === conn) this.#send(task);
     // Nothing is sent before the task shows that it speaks HTTP/2. Until then a retry is safe.
@@ -150,6 +165,7 @@ export class GrpcCall implements BackendRequester {
 
   #sessionClosed(task: TaskSession): void {
     if (this.#upstream !== undefined) return;
+    this.#watch?.failed();
     if (task.hasReceived()) this.#fail(502, "the task does not speak cleartext HTTP/2");
     else this.#retry();
   }
@@ -185,14 +201,18 @@ export class GrpcCall implements BackendRequester {
     upstream.once("response", (headers, flags, raw: readonly string[] = []) => {
       if (!isCurrent()) return;
       this.#status = Number(headers[":status"]);
+      const code = headers["grpc-status"];
+      if (code !== undefined) this.#watch?.responded(classifyGrpcStatus(code));
+      else if (this.#status !== 200) this.#watch?.responded(this.#status);
       this.#beginResponse(raw, (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0);
       // A listener that is added earlier gets data that came with the headers before this event.
       upstream.on("data", (bytes: Buffer) => this.#forwardResponse(upstream, bytes));
       upstream.once("end", ended);
     });
-    upstream.once("trailers", (_trailers, _flags, raw: readonly string[] = []) => {
+    upstream.once("trailers", (trailers, _flags, raw: readonly string[] = []) => {
       if (!isCurrent()) return;
       this.#trailers = raw;
+      this.#watch?.responded(classifyGrpcStatus(trailers["grpc-status"]));
       // The rest is in memory already, and would be lost if the task exited now.
       upstream.resume();
     });
@@ -251,7 +271,10 @@ export class GrpcCall implements BackendRequester {
       this.#client.end();
       this.#finish(this.#isRequestComplete && upstream.writableFinished);
     } else if (rstCode === constants.NGHTTP2_REFUSED_STREAM) this.#retry();
-    else this.#fail(502, LOST);
+    else {
+      this.#watch?.failed();
+      this.#fail(502, LOST);
+    }
   }
 
   #retry(): void {

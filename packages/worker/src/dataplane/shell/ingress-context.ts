@@ -11,6 +11,7 @@ import { answerDomainRequest } from "../http/domain-response.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
+import type { RequestEvidence } from "../http/request-evidence.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ServerAddress } from "../proxy-header.ts";
 import type { AccessLogs } from "./access-logs.ts";
@@ -83,6 +84,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   choosesBySource(): boolean;
   /** True once another process owns the port. Connections close after their next response. */
   isRetired(server: ServerAddress): boolean;
+  readonly evidence: RequestEvidence;
   readonly gate: RequestGate;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */

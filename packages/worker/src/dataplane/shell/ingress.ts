@@ -12,7 +12,8 @@ import type { AccessLogRecord } from "../http/access-log.ts";
 import { formatCombinedLogLine, formatJsonLogLine } from "../http/access-log.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
-import { RequestMetrics } from "../http/request-metrics.ts";
+import { RequestEvidence } from "../http/request-evidence.ts";
+import { formatEvidenceMetrics, RequestMetrics } from "../http/request-metrics.ts";
 import { IdMap } from "../id-map.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ServerAddress } from "../proxy-header.ts";
@@ -46,6 +47,7 @@ export class Ingress {
   readonly #pool: HttpConnectionPool;
   readonly #sessions: HttpConnectionPool<TaskSession>;
   readonly #requestMetrics = new RequestMetrics();
+  readonly #evidence = new RequestEvidence();
   readonly #udp: UdpPorts;
   readonly #tls: TlsPorts;
   #timer: Timer | undefined;
@@ -61,6 +63,7 @@ export class Ingress {
     transparent: { tcp: new Set(), udp: new Set() },
     services: new Map(),
     tasks: new Set(),
+    listedTasks: new Set(),
     nodes: new Set(),
   };
 
@@ -95,6 +98,7 @@ export class Ingress {
       isTransparent: (transport, port) => this.#plan.transparent[transport].has(port),
       choosesBySource: () => this.#bySource,
       isRetired: (server) => this.#isRetired || server.withdrawn?.at !== undefined,
+      evidence: this.#evidence,
       gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
@@ -123,6 +127,7 @@ export class Ingress {
     this.#udp.retain(plan.tasks);
     this.#tls.serve(plan);
     this.#requestMetrics.retain(plan.services, plan.tasks);
+    this.#evidence.retain(plan.listedTasks);
   }
 
   certificate({ name, data }: { readonly name: string; readonly data: Uint8Array }): void {
@@ -134,7 +139,9 @@ export class Ingress {
 
   /** Request metrics in the Prometheus text format. */
   requestMetrics(open: (task: string) => number): string {
-    return this.#requestMetrics.text('process="dataplane"', open);
+    const labels = 'process="dataplane"';
+    const evidence = this.#evidence.read(this.#deps.clock.now());
+    return this.#requestMetrics.text(labels, open) + formatEvidenceMetrics(labels, evidence);
   }
 
   open({ publishedPort, host, transport }: PublishedSocketId): void {
@@ -266,6 +273,7 @@ export class Ingress {
     this.#timer = clock.after(untilTickMs(clock.now(), TICK_MS), () => {
       const now = clock.now();
       for (const client of this.#clients) client.tick(now);
+      this.#evidence.tick(now);
       this.#pool.sweep();
       this.#sessions.sweep();
       this.#tick();

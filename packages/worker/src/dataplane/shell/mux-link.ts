@@ -141,6 +141,7 @@ export class MuxLink {
   /** The link ended, and all its streams with it. */
   closed(reason: string): void {
     this.#isClosed = true;
+    this.isSilent = true;
     const streams = [...this.#streams.values()];
     this.#streams.clear();
     for (const receiver of streams) receiver.linkClosed(reason);

@@ -43,6 +43,10 @@ export class TaskSession implements PooledConn {
     return this.session.closed || this.session.destroyed || this.#conn.isRetiring?.() === true;
   }
 
+  isSilent(): boolean {
+    return this.#conn.isSilent?.() === true;
+  }
+
   hasReceived(): boolean {
     return this.#conn.bytesRead > 0;
   }

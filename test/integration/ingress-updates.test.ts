@@ -1,0 +1,100 @@
+/** The ingress while two versions serve, over real sockets. */
+import { createServer, type RequestListener } from "node:http";
+import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
+import type { ServiceRoute } from "@skein/common/model/routes";
+import { parseTrafficMetrics } from "@skein/common/model/traffic";
+import { expect } from "chai";
+import { until } from "../support/wait.ts";
+import { BASE_PORT, dial, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
+import { raw } from "./support/http.ts";
+
+describe("ingress during an update", function () {
+  this.timeout(30_000);
+  const node = useNodes(86, 87, 88);
+  const tasks: TestTask[] = [];
+  let port = BASE_PORT + 3600;
+  /** The requests that reached a task. */
+  let seen: string[] = [];
+
+  afterEach(() => {
+    for (const task of tasks.splice(0)) task.close();
+    seen = [];
+  });
+
+  async function start(at: number, listener: RequestListener): Promise<TestTask> {
+    const server = createServer(listener).on("request", ({ url = "" }) => seen.push(url));
+    const task = new TestTask(node(at), BASE_PORT + 986);
+    tasks.push(task);
+    await task.start((socket) => server.emit("connection", socket));
+    return task;
+  }
+
+  async function publish(change: Partial<ServiceRoute> = {}): Promise<void> {
+    port += 1;
+    const ingress = { ...DEFAULT_INGRESS, protocol: "http" } as const;
+    node(0).send({ kind: "routes", routes: [{ ...routeTo(port, tasks), ingress, ...change }] });
+    await node(0).waitFor("listening", (message) => message.publishedPort === port);
+  }
+
+  const format = (line: string) => `${line} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`;
+  const send = async (line: string) =>
+    (await raw({ host: node(0).address, port }, format(line))).text;
+
+  /** Sends a request, and waits until a task has it. */
+  async function hold(path: string) {
+    const socket = await dial(node(0).address, port);
+    socket.on("error", () => undefined).write(format(`GET ${path}`));
+    await until(10_000, "the task has the request", () => seen.includes(path));
+    return socket;
+  }
+
+  const read = async ({ id }: TestTask) =>
+    parseTrafficMetrics(await node(0).scrape()).tasks.find(({ task }) => task === id);
+
+  for (const [at, where] of ["local", "remote"].entries()) {
+    it(`counts the responses, stalls and abandoned requests of a ${where} task`, async () => {
+      const task = await start(at, ({ url = "" }, response) => {
+        if (url !== "/hang") response.writeHead(Number(url.slice(1))).end();
+      });
+      await publish();
+      for (const status of [200, 404, 500, 500]) await send(`GET /${status}`);
+      const client = await hold("/hang");
+      node(0).skip(5000);
+      expect(await read(task)).to.include({ errors: 2, answered: 1, failed: 1, stalled: 1 });
+
+      client.destroy();
+      await until(10_000, "the client counts", async () => (await read(task))?.failed === 2);
+      expect(await read(task)).to.include({ stalled: 0 });
+    });
+
+    it(`counts what a ${where} task dropped, although a retry succeeded`, async () => {
+      const old = await start(0, (_, response) => response.end());
+      const next = await start(at, ({ socket }) => socket.destroy());
+      await publish({ backends: [old.backend(), { ...next.backend(), trial: true }] });
+      await until(10_000, "three drops count", async () => {
+        expect(await send("GET /")).to.include("200 OK");
+        return (await read(next))?.failed === 3;
+      });
+      expect(await read(old)).to.include({ answered: seen.length - 3, failed: 0 });
+    });
+  }
+
+  it("does not blame a task for its lost node", async () => {
+    const task = await start(2, () => undefined);
+    await publish();
+    const [early, late] = [await hold("/early"), await hold("/late")];
+    node(0).cut([node(2).address]);
+    node(0).skip(5000);
+    early.destroy();
+    await until(10_000, "the stalls are discounted", async () => (await read(task))?.stalled === 0);
+    late.destroy();
+    node(0).skip(5000);
+    node(0).cut([]);
+
+    const post = send("POST /post");
+    await until(20_000, "the task has the request", () => seen.includes("/post"));
+    node(2).close();
+    expect(await post).to.include("502");
+    expect(await read(task)).to.include({ failed: 0, stalled: 0 });
+  });
+});
