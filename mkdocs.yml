@@ -43,6 +43,7 @@ nav:
   - Guides:
       - guides/services.md
       - guides/updates.md
+      - guides/trials.md
       - guides/health-checks.md
       - guides/secrets.md
       - guides/stacks.md

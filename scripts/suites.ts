@@ -130,6 +130,7 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/production/bad-releases.test.ts", // test/sim/releases, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
@@ -318,6 +319,7 @@ const LONG: readonly Definition[] = [
       "test/sim/cluster.test.ts",
       "test/sim/raft/raft-only.test.ts",
       "test/sim/recorded-machines.test.ts",
+      "test/sim/releases/*.test.ts",
       "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
       "test/sim/volumes/volumes.test.ts",

@@ -25,10 +25,11 @@ export const RELEASE_BENCHMARKS: Benchmarks = {
         The changed file lies beside the directory of the large files. Skein makes several layers
         of a large \`COPY\`, and a change inside that directory would replace a larger one.
 
-        The clock starts with the first command. It stops when the API shows three new tasks as
-        running, which means healthy. Each must then return the new page. Skein keeps an old task
-        in service until its replacement has served for 5 s, and Swarm stops it at once, so the
-        time until no old task runs is listed too. The time after the last step ends when the
+        The clock starts with the first command. A replica serves when the API shows its task as
+        running, which means healthy. Each must then return the new page. The release is complete
+        when no old task runs. Skein has a [trial](../guides/trials.md) of 20 s after the first
+        replica, and keeps each old task until its replacement has served for 5 s. Swarm does
+        neither. The time after the last step ends when the
         image is in the cluster or the registry. The rollout includes fetching and unpacking it.
         All nodes share the machine's cores and disk.`,
     },

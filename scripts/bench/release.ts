@@ -1,4 +1,4 @@
-/** The time from a one-line change until every replica serves it, in turns with Swarm. */
+/** The time from a one-line change until it first serves and until it is complete. */
 import { execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -165,19 +165,22 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
       });
     }
   };
-  const watchTasks = async (): Promise<readonly [number, number]> => {
+  const watchTasks = async (): Promise<readonly [number, number, number]> => {
     const isNew = (task: unknown): boolean => !old.has(textAt(task, "ID"));
+    await waitForTasks(system, (tasks) => tasks.some(isNew));
+    const firstServing = now();
     await waitForTasks(system, (tasks) => tasks.filter(isNew).length === RELEASE_REPLICAS);
     const serving = now();
     await waitForTasks(system, (tasks) => tasks.every(isNew));
-    return [serving, now()];
+    return [firstServing, serving, now()];
   };
-  const [[serving, replaced]] = await Promise.all([watchTasks(), runCommands()]);
+  const [[firstServing, serving, replaced]] = await Promise.all([watchTasks(), runCommands()]);
   await checkReplicas(system, page);
   const first = must(marks.first, "the first step");
   const last = must(marks.last, "the last step");
   const stored = must(marks.stored, "the stored image");
   return {
+    "edit -> the first replica serves it": firstServing,
     "edit -> all replicas serve it": serving,
     "before the first step": first,
     build: last - first,

@@ -15,9 +15,12 @@ export const SUMMARY_ROWS: readonly SummaryRow[] = Object.entries({
     "worker silent -> replacement responds": "Worker silent, until a replacement responds",
   },
   release: {
-    "200 MB base image: edit -> all replicas serve it":
-      "Edit to serving, on a base image of 200 MB",
-    "200 MB context: edit -> all replicas serve it": "Edit to serving, in a context of 200 MB",
+    "200 MB base image: edit -> the first replica serves it":
+      "Edit to first serving, on a base image of 200 MB",
+    "200 MB base image: edit -> no old task runs": "Edit to complete, on a base image of 200 MB",
+    "200 MB context: edit -> the first replica serves it":
+      "Edit to first serving, in a context of 200 MB",
+    "200 MB context: edit -> no old task runs": "Edit to complete, in a context of 200 MB",
   },
   browser: {
     "HTTP/2 GET of 10 kB, local": "HTTP/2 GET of 10 kB, task on the same node",

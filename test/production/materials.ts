@@ -18,7 +18,7 @@ export const HAS_POSTGRES = fs.existsSync(`${POSTGRES_BIN}/postgres`);
 export const LIBRARIES = `/lib/${machine()}-linux-gnu`;
 
 const PROGRAMS = "postgres initdb psql pg_dump pg_restore pg_isready".split(" ");
-const TOOLS = "cat chmod chown date grep httpd ls mv rm sh su sync tail xargs".split(" ");
+const TOOLS = "cat chmod chown date grep httpd ls mv rm sh su sync tail wget xargs".split(" ");
 /** Like the published image, it creates the database at the first start. */
 const START = `#!/bin/sh -e
 chown postgres "$PGDATA"
@@ -75,6 +75,7 @@ export function writeApp(directory: string, version: number, migration: string):
     ".dockerignore": ".env\ndumps.tar.gz\n",
     Dockerfile: 'FROM postgres:17\nSTOPSIGNAL SIGTERM\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
     serve: "#!/bin/sh\ntrap exit TERM\nhttpd -f -p 3000 -h /app &\nwait\n",
+    "index.html": "",
     sql: `#!/bin/sh\n${SQL} -c "$1"\n`,
     migrate: `#!/bin/sh\nexec ./sql '${migration}'\n`,
     "cgi-bin/orders": `#!/bin/sh

@@ -59,6 +59,7 @@ async function query(statement: string): Promise<string | undefined> {
 }
 
 const server = createServer((request, response) => {
+  if (request.url === "/") return void response.end();
   const number = Number(request.url?.slice(1));
   // The table alone would miss a second arrival whose insert fails.
   appendFileSync("/arrivals", `${number}\n`);

@@ -1,19 +1,24 @@
 /**
  * The data plane of a simulated node. A task enters the load balancer's rotation shortly after it
- * starts. The node serves the routes that it was given last.
+ * listens. The node serves the routes that it was given last.
  */
+
+import type { TaskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { DataPlaneChannel } from "@skein/worker/agent/worker";
 import type { MessageFromDataPlane, MessageToDataPlane } from "@skein/worker/dataplane/protocol";
 import type { SimProcessClock } from "../sim-clock.ts";
+import type { SimMachine } from "./sim-engine.ts";
 
 export class SimDataPlane implements DataPlaneChannel {
   readonly #clock: SimProcessClock;
+  readonly #machine: SimMachine | undefined;
   #listener: ((message: MessageFromDataPlane) => void) | undefined;
   #routes: readonly ServiceRoute[] = [];
   readonly #tasks = new Set<string>();
 
-  constructor(clock: SimProcessClock) {
+  constructor(clock: SimProcessClock, machine?: SimMachine) {
+    this.#machine = machine;
     this.#clock = clock;
   }
 
@@ -32,8 +37,13 @@ export class SimDataPlane implements DataPlaneChannel {
     if (message.kind !== "task" || this.#tasks.has(message.task.taskId)) return;
     const { taskId } = message.task;
     this.#tasks.add(taskId);
-    this.#clock.deliver(10, () => {
-      if (this.#tasks.has(taskId)) this.#listener?.({ kind: "in-rotation", taskId });
-    });
+    this.#clock.deliver(10, () => this.#probe(taskId));
+  }
+
+  #probe(taskId: TaskId): void {
+    if (!this.#tasks.has(taskId)) return;
+    if (this.#machine?.processes.get(taskId)?.isClosed)
+      this.#clock.deliver(100, () => this.#probe(taskId));
+    else this.#listener?.({ kind: "in-rotation", taskId });
   }
 }

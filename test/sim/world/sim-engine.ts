@@ -22,6 +22,10 @@ export interface SimTaskProcess {
   stopped: boolean;
   /** It ran when the machine was lost. */
   isLost?: true;
+  /** It does not listen on its port. */
+  isClosed?: boolean;
+  /** It fails its health check. */
+  isSick?: boolean;
 }
 
 /** What tasks do besides running, in a scenario that cares. */
@@ -134,11 +138,11 @@ export class SimEngine implements TaskEngine {
     });
   }
 
-  /** Every running task is healthy. */
   check({ taskId }: HealthCheckSpec): void {
     this.#later(() => {
-      const healthy = this.#machine.processes.get(taskId)?.state === "running";
-      this.tell({ kind: "checked", taskId, healthy, output: healthy ? "" : "it has ended" });
+      const process = this.#machine.processes.get(taskId);
+      const healthy = process?.state === "running" && !process.isClosed && !process.isSick;
+      this.tell({ kind: "checked", taskId, healthy, output: healthy ? "" : "no response" });
     });
   }
 

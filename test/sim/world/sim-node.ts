@@ -229,7 +229,7 @@ export class SimNode {
     this.#workerProcess = process;
     this.#workerDisk.attach(process.clock);
     const random = this.#options.random.fork(`worker-${this.#lives}`);
-    this.#dataPlane = new SimDataPlane(process.clock);
+    this.#dataPlane = new SimDataPlane(process.clock, this.machine);
     process.endpoint.setRemoved(this.#denied);
     this.#worker = new Worker({
       config: this.config,

@@ -2,6 +2,7 @@
 import { FEATURES } from "@skein/common/model/features";
 import type { Command } from "./command.ts";
 import type { Draw } from "./random-draw.testing.ts";
+import { drawTrialCommand } from "./random-trials.testing.ts";
 import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
@@ -20,7 +21,8 @@ const NEWER_LABELS: readonly Readonly<Record<string, string>>[] = [
 function raiseVersion(view: ClusterView, draw: Draw): Command {
   const current = view.cluster?.clusterVersion ?? 0;
   const isEarly = current < FEATURES.volumes && draw.a % 4 !== 0;
-  if (isEarly || current >= COVERED_VERSION_MAX) return sharePort(view, draw);
+  if (isEarly || current >= COVERED_VERSION_MAX)
+    return drawTrialCommand(view, draw) ?? sharePort(view, draw);
   return { kind: "raise-version", version: draw.flag ? COVERED_VERSION_MAX : current + 1 };
 }
 

@@ -1,0 +1,90 @@
+/** Every kind of bad release, with the production page's file and a worker, on three servers. */
+import { once } from "node:events";
+import { request } from "node:https";
+import { text } from "node:stream/consumers";
+import { expect } from "chai";
+import { BAD_RELEASES, FAULTY_APP, getLoad, type Release } from "../support/bad-releases.ts";
+import { pause } from "../support/wait.ts";
+import * as materials from "./materials.ts";
+import { ALL, DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
+
+const CERTIFICATE_SECONDS = 86_400;
+const CLIENT_TIMEOUT_MS = 8000;
+
+describe("a release in production", function () {
+  this.timeout(3 * DEADLINE_MS);
+  const site = useSite(CERTIFICATE_SECONDS);
+
+  function deploy(version: number, release: Release): Promise<string> {
+    materials.writeFiles(site.app, { "release.json": JSON.stringify({ version, ...release }) });
+    return site.laptop("skein stack deploy shop && echo exit 0 || echo exit $?");
+  }
+
+  async function visit(turn: number): Promise<string> {
+    const host = site.hosts.address(1 + (turn % ALL.length));
+    const target = { host, servername: DOMAIN, path: "/cart", headers: { host: DOMAIN } };
+    const signal = AbortSignal.timeout(CLIENT_TIMEOUT_MS);
+    const sent = request({ ...target, ca: site.authority, signal });
+    const [response] = await once(sent.end(), "response");
+    return `${response.statusCode} ${await text(response)}`;
+  }
+
+  async function deployWithVisitors(version: number, release: Release) {
+    const visits: Promise<string>[] = [];
+    const timer = setInterval(
+      () => visits.push(visit(visits.length).catch(String)),
+      getLoad(release).pauseMs,
+    );
+    const output = await deploy(version, release)
+      .finally(() => pause(1000))
+      .finally(() => clearInterval(timer));
+    const lost = (await Promise.all(visits)).filter((response) => !response.startsWith("200 "));
+    console.log(`      ${lost.length} of ${visits.length} requests failed`);
+    return { output, lost };
+  }
+
+  async function expectVersion(version: number): Promise<void> {
+    const files = await site.laptop(
+      "for task in web.1 web.2 web.3 worker.1; do skein exec shop_$task cat release.json; done",
+    );
+    expect(files).to.equal(JSON.stringify({ version }).repeat(4));
+  }
+
+  before("version 1", async () => {
+    await site.createCluster();
+    await site.importPostgres();
+    await site.selectPebble();
+    materials.writeApp(site.app, 1, "");
+    const start = (role: string) => `#!/bin/sh\nexec node app.cjs ${role}\n`;
+    materials.writeFiles(site.app, {
+      "app.cjs": FAULTY_APP,
+      serve: start("web"),
+      migrate: start("migrate"),
+      work: start("worker"),
+    });
+
+    const volumes = [`${process.execPath}:/bin/node:ro`];
+    const web = { volumes, deploy: { resources: { limits: { memory: "200M" } } } };
+    const depends_on = { migrate: { condition: "service_completed_successfully" } };
+    const worker = { build: ".", image: "shop", command: "./work", depends_on, volumes };
+    materials.writeOverride(site.app, { services: { web, worker, migrate: { volumes } } });
+    expect(await deploy(1, {})).to.match(/exit 0\n$/);
+    for (const at of ALL) await poll("a certificate", () => visit(at));
+  });
+
+  for (const [kind, release] of Object.entries(BAD_RELEASES)) {
+    it(`that ${kind} is undone, and costs few requests`, async () => {
+      const { output, lost } = await deployWithVisitors(2, release);
+      expect(output, output).to.match(/exit 1\n$/);
+      expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(release).lostMax);
+      await expectVersion(1);
+    });
+  }
+
+  it("that is good succeeds after them, and costs no request", async () => {
+    const { output, lost } = await deployWithVisitors(3, {});
+    expect(output, output).to.match(/shop_web: the trial has ended: 0 of \d+ requests.*exit 0\n$/s);
+    expect(lost).to.deep.equal([]);
+    await expectVersion(3);
+  });
+});

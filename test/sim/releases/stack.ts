@@ -1,0 +1,37 @@
+/** Plans the simulators' stack as `skein stack deploy` does. */
+import { must } from "@skein/common/assert";
+import type { YamlTree } from "@skein/common/compose/tree";
+import { fail } from "@skein/common/result";
+import { planStackDeployment } from "@skein/manager/api/stack/deploy";
+import type { Command } from "@skein/manager/store/command";
+import type { ClusterView } from "@skein/manager/store/view";
+import { SHOP_HOST } from "./ingress.ts";
+
+export function describeProgram(role: string, version: number): object {
+  return { image: "host", command: [role], environment: { ROLE: role, V: String(version) } };
+}
+
+/** The settings of `web` on the production page. */
+export function describeWeb(
+  version: number,
+  replicas: number,
+  { policy = "prefer-local", monitor }: { policy?: string; monitor?: string | undefined },
+): object {
+  const labels = { "skein.domain": `${SHOP_HOST}:3000`, "skein.lb.policy": policy };
+  const deploy = {
+    replicas,
+    update_config: { order: "start-first", ...(monitor && { monitor }) },
+    labels,
+  };
+  return { ...describeProgram("web", version), deploy };
+}
+
+export function planDeploy(view: ClusterView, newId: () => string, services: object): Command {
+  const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
+  const plan = planStackDeployment(
+    { name: "shop", compose: { services } as YamlTree, contents: undefined, note: "deployed" },
+    { view, newId, secrets, defaultDirectory: "/" },
+  );
+  if (!plan.ok) throw new Error(plan.error.message);
+  return must(plan.value.command, "a change");
+}
