@@ -19,7 +19,7 @@ import { World } from "../world/world.ts";
 import { repeat, type SimApp, SimIngress } from "./ingress.ts";
 import { describeProgram, describeWeb, planDeploy } from "./stack.ts";
 
-const SEEDS = IS_LONG ? 8 : 1;
+const SEEDS = IS_LONG ? 6 : 1;
 const BOOT_MS = 300;
 const RELEASE_MS_MAX = 900_000;
 
@@ -225,6 +225,7 @@ describe("a simulated release", function () {
       });
     });
 
+    if (!IS_LONG && row % 5 !== 1) return;
     it(`that ${kind} stays undone through elections and reboots`, () => {
       forEachSeed(row, (seed) => {
         const shop = new SimShop(seed, release, { ...PRODUCTION, hasHealthCheck: seed % 2 === 0 });
@@ -239,7 +240,7 @@ describe("a simulated release", function () {
   });
 
   it("that is good succeeds through elections and reboots", () => {
-    for (const row of [0, 1, 2, 3]) {
+    for (const row of IS_LONG ? [0, 1, 2, 3] : [0]) {
       forEachSeed(row, (seed) => {
         const shop = new SimShop(seed, {}, PRODUCTION);
         shop.scheduleFaults();

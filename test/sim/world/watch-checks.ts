@@ -132,6 +132,8 @@ function listVersions(view: ClusterView): Versions {
   for (const { id, version } of view.volumes.list()) versions.set(`volume ${id}`, version);
   for (const { id, version } of view.volumeSets.list()) versions.set(`volume-set ${id}`, version);
   for (const { id, version } of view.secrets.list()) versions.set(`secret ${id}`, version);
+  for (const { id, version } of view.networks.list()) versions.set(`network ${id}`, version);
+  for (const { id, version } of view.stacks.list()) versions.set(`stack ${id}`, version);
   for (const { serviceId, slot, version } of view.slots.list()) {
     versions.set(`slot ${slotKey(serviceId, slot)}`, version);
   }
