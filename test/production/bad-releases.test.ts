@@ -64,11 +64,12 @@ describe("a release in production", function () {
     });
 
     const volumes = [`${process.execPath}:/bin/node:ro`];
-    const web = { volumes, deploy: { resources: { limits: { memory: "200M" } } } };
+    const web = { volumes, environment: { NODE_OPTIONS: "--max-old-space-size=64" } };
     const depends_on = { migrate: { condition: "service_completed_successfully" } };
     const worker = { build: ".", image: "shop", command: "./work", depends_on, volumes };
     materials.writeOverride(site.app, { services: { web, worker, migrate: { volumes } } });
-    expect(await deploy(1, {})).to.match(/exit 0\n$/);
+    const output = await deploy(1, {});
+    expect(output, output).to.match(/exit 0\n$/);
     for (const at of ALL) await poll("a certificate", () => visit(at));
   });
 

@@ -4,7 +4,7 @@
 export interface ProgramFault {
   readonly listensAfterMs?: number;
   readonly crashesAfterMs?: number;
-  /** The crash is a kill for lack of memory. */
+  /** It crashes because its heap is full. */
   readonly leaks?: true;
   readonly hasWrongPort?: true;
   readonly failsHealthCheck?: true;
@@ -48,7 +48,7 @@ const release = process.env.RELEASE ?? require("fs").readFileSync("release.json"
 const { version, [role]: fault = {} } = JSON.parse(release);
 const kept = [];
 function crash() {
-  while (fault.leaks && kept.length < 50) kept.push(Buffer.alloc(1e7, 1));
+  while (fault.leaks && kept.length < 50) kept.push(Array(1e6).fill(1));
   throw new Error("the cart is broken");
 }
 process.on("SIGTERM", () => process.exit());
