@@ -104,6 +104,10 @@ function runRelease(seed: number): number | undefined {
 describe("good releases in the simulator", function () {
   this.timeout(this.timeout() + RELEASES * 200);
 
+  it("survive an outage that begins while the new task warms up", () => {
+    expect([710, 1382, 1597, 1838, 1878].map(runRelease)).not.to.include(undefined);
+  });
+
   it(`are stopped in at most 0.2 % of ${RELEASES} trials`, () => {
     const results = Array.from({ length: RELEASES }, (_, at) => runRelease(at + 1));
     const stopped = results.flatMap((seen, at) => (seen === undefined ? at + 1 : []));

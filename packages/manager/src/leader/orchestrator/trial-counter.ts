@@ -31,6 +31,8 @@ type Tallies = Map<string, RequestTally>;
 interface Counted {
   readonly since: number;
   finished: TrialEvidence;
+  /** What the old tasks had served before a request to a new task counted. */
+  headStart?: RequestTally;
   reportAt: number;
 }
 
@@ -56,13 +58,15 @@ export class TrialCounter {
     for (const service of view.services.list().filter(needsEvidence)) {
       const { since, durationMs, evidence: stored = NO_EVIDENCE } = service.trial;
       const known = this.#services.get(service.id);
-      const counted =
+      const counted: Counted =
         known?.since === since ? known : { since, finished: NO_EVIDENCE, reportAt: 0 };
       this.#services.set(service.id, counted);
 
       // A stalled request may still be answered, so it counts only while it waits.
       counted.finished = addEvidence(view, service, counted.finished, finished);
-      const evidence = addEvidence(view, service, counted.finished, stalled);
+      const all = addEvidence(view, service, counted.finished, stalled);
+      if (all.new.requests === 0) counted.headStart = counted.finished.old;
+      const evidence = { ...all, old: withoutHeadStart(all.old, counted.headStart) };
 
       const isDue = now >= counted.reportAt || isClearlyWorse(evidence);
       if (!isDue || isDeepEqual(evidence, stored)) continue;
@@ -92,6 +96,12 @@ export class TrialCounter {
     }
     return { finished, stalled };
   }
+}
+
+/** If an outage begins while a new task warms up, only the old tasks have seen better times. */
+function withoutHeadStart(old: RequestTally, headStart = NO_EVIDENCE.old): RequestTally {
+  const failures = old.failures - headStart.failures;
+  return failures > 0 ? { requests: old.requests - headStart.requests, failures } : old;
 }
 
 function addTo(tallies: Tallies, task: string, answered: number, failures: number): void {
