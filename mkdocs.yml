@@ -47,6 +47,7 @@ nav:
       - guides/health-checks.md
       - guides/secrets.md
       - guides/stacks.md
+      - guides/paths.md
       - guides/images.md
       - guides/networks.md
       - guides/https.md
