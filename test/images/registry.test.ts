@@ -179,6 +179,16 @@ describe(`images and a registry${MISSING.map((name) => ` (needs ${name})`).join(
     writeFileSync(path, valid);
     await skein(update);
     expect(await image()).to.equal(`${name}:latest@${await digestAt(name)}`);
+
+    const kept = await image();
+    const deploy = "{replicas: 0, labels: {skein.keep-image: true}}";
+    writeFileSync(
+      join(stateDir, "m.yml"),
+      `services: {app: {image: "${name}", deploy: ${deploy}}}`,
+    );
+    await move(`${app}@${first}`);
+    expect(await skein("stack deploy -d -c m.yml m")).to.include("label skein.keep-image added");
+    expect(await image()).to.equal(kept);
     await skein("stack rm m");
   });
 

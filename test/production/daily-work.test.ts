@@ -55,13 +55,13 @@ describe("daily work on one server", function () {
       const changes = [...materials.POSTGRES_SETTINGS, own].map((line) => `--change '${line}'`);
       return server().sh(`tar -c -C ${root} . | docker import ${changes.join(" ")} - ${tag}`);
     };
-    await load("postgres:17", "");
+    await load("postgres:17-trixie", "");
     const bin = NEW_POSTGRES === undefined ? materials.POSTGRES_BIN : `${NEW_POSTGRES}/bin`;
     const start = readFileSync(join(root, "start"), "utf8")
       .replace(materials.POSTGRES_BIN, bin)
       .replace("chown", 'busybox mkdir -p "$PGDATA"; chown');
     writeFileSync(join(root, "start"), start);
-    await load("postgres:18", `PATH=${bin}:/bin PGDATA=/var/lib/postgresql/18/docker`);
+    await load("postgres:18-trixie", `PATH=${bin}:/bin PGDATA=/var/lib/postgresql/18/docker`);
   }
 
   it("sets up the server, and reports no problem", async () => {
@@ -72,7 +72,7 @@ describe("daily work on one server", function () {
     materials.writeApp(site.app, 1, MIGRATION);
     materials.writeOverride(site.app, { services: {} });
     const compose = parse(read("compose.yml"), { merge: true });
-    compose.services.db.deploy = undefined;
+    compose.services.db.deploy.labels["skein.snapshot.schedule"] = undefined;
     write("compose.yml", stringify(compose, { aliasDuplicateObjects: false }));
     const [connect, ...rest] = deploy?.split("\n") ?? [];
     await laptop(connect);

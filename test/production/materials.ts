@@ -73,7 +73,8 @@ export function writeApp(directory: string, version: number, migration: string):
   writeFiles(directory, {
     ".env": "DB_PASSWORD=sesame\n",
     ".dockerignore": ".env\ndumps.tar.gz\n",
-    Dockerfile: 'FROM postgres:17\nSTOPSIGNAL SIGTERM\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
+    Dockerfile:
+      'FROM postgres:17-trixie\nSTOPSIGNAL SIGTERM\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
     serve: "#!/bin/sh\ntrap exit TERM\nhttpd -f -p 3000 -h /app &\nwait\n",
     "index.html": "",
     sql: `#!/bin/sh\n${SQL} -c "$1"\n`,

@@ -219,14 +219,14 @@ export class Site {
     });
   }
 
-  /** Stands in for the registry that has `postgres:17`. */
+  /** Stands in for the registry that has `postgres:17-trixie`. */
   async importPostgres(): Promise<void> {
     const root = join(this.home, "postgres");
     materials.writePostgresFiles(root);
     rmSync(join(root, materials.LIBRARIES), { recursive: true });
     const settings = [...materials.POSTGRES_SETTINGS, "ENV POSTGRES_INITDB_ARGS=--wal-segsize=1"];
     const changes = settings.map((line) => `--change '${line}'`).join(" ");
-    await this.server(1).sh(`tar -c -C ${root} . | docker import ${changes} - postgres:17`);
+    await this.server(1).sh(`tar -c -C ${root} . | docker import ${changes} - postgres:17-trixie`);
   }
 
   async selectPebble(): Promise<void> {

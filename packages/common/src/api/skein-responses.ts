@@ -203,7 +203,15 @@ export const stackResponseSchema = v.looseObject({
 export type StackResponse = Decoded<typeof stackResponseSchema>;
 
 export const stackChangesSchema = v.object({
-  Changes: v.array(v.object({ Kind: v.string(), Name: v.string(), Action: v.string() })),
+  Changes: v.array(
+    v.object({
+      Kind: v.string(),
+      Name: v.string(),
+      Action: v.string(),
+      /** Why a service is updated. */
+      Reasons: v.exactOptional(v.array(v.string())),
+    }),
+  ),
 });
 export type StackChanges = Decoded<typeof stackChangesSchema>;
 

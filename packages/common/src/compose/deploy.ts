@@ -3,8 +3,9 @@ import { parseConstraint } from "../model/constraint.ts";
 import { parseDecimal, parseNanoCpus } from "../units.ts";
 import { DEPLOY_KEYS, listDeployKeys } from "./deploy-keys.ts";
 import type { ComposeField, SpecFields } from "./findings.ts";
+import { pairsToMap } from "./merge-rules.ts";
 import { readKeyValueMap } from "./pairs.ts";
-import { scalarText } from "./tree.ts";
+import { isMap, scalarText, type YamlTree } from "./tree.ts";
 
 export interface ComposeDeploy {
   /** The service has no `deploy`, so it was written for Docker Compose. */
@@ -27,7 +28,7 @@ export function readComposeDeploy(service: ComposeField): ComposeDeploy {
   field.onlyKeys(listDeployKeys(""), "deploy");
   return {
     // The command line adds a `deploy` for the placement of bind mounts.
-    isAbsent: field.isAbsent || field.at("x-generated").tree === true,
+    isAbsent: isDeployAbsent(field.tree) || field.at("x-generated").tree === true,
     mode: readMode(service),
     labels: readKeyValueMap(field.at("labels")),
     endpointMode: field.at("endpoint_mode").oneOf(["vip", "dnsrr"]),
@@ -37,6 +38,13 @@ export function readComposeDeploy(service: ComposeField): ComposeDeploy {
     update: readUpdate(field.at("update_config"), [...ORDERS, "blue-green"]),
     rollback: readUpdate(field.at("rollback_config"), ORDERS),
   };
+}
+
+/** A `deploy` changes the restart policy, but adding `skein.keep-image` must restart nothing. */
+export function isDeployAbsent(deploy: YamlTree | undefined): boolean {
+  if (!isMap(deploy)) return !deploy;
+  const labels = Object(pairsToMap(deploy["labels"] ?? {}));
+  return Object.keys(deploy).length === 1 && Object.keys(labels).join() === "skein.keep-image";
 }
 
 function readMode(service: ComposeField): SpecFields {

@@ -80,3 +80,10 @@ export function parsePinnedImage(
   if (at < 0 || !isContainerImage(text)) return undefined;
   return { name: text.slice(0, at), digest: text.slice(at + 1) };
 }
+
+/** True if `image` is a tag without a digest, and `pinned` is a version of that tag. */
+export function isPinnedTag(pinned: string, image: string): boolean {
+  const reference = parseImageReference(image);
+  if (reference === undefined || reference.digest !== undefined) return false;
+  return parsePinnedImage(pinned)?.name === formatImageTag(reference);
+}

@@ -1,10 +1,15 @@
 /** Resolves an image name in a spec to the stored image that it refers to now. */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { formatBundleReference, parseBundleReference } from "@skein/common/bundle/reference";
+import type { StackService } from "@skein/common/compose/service";
 import { isList, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { bundleId } from "@skein/common/ids";
 import { findImage, pinImageName } from "@skein/common/image/catalog";
-import { formatStoredImageName, parseImageReference } from "@skein/common/image/reference";
+import {
+  formatStoredImageName,
+  isPinnedTag,
+  parseImageReference,
+} from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
 import type { ClusterView } from "../store/view.ts";
 
@@ -33,13 +38,26 @@ export function pinImage(view: ClusterView, image: string): Checked<ImagePin> {
   );
 }
 
+/** Returns `current` if the tag `image` has moved from it only for other platforms. */
+export function keepEqualImage(view: ClusterView, image: string, current: string): string {
+  if (!isPinnedTag(current, image)) return image;
+  const [old, now] = [current, image].map((name) => findImage(view.images.list(), name)?.variants);
+  const isEqual = now?.every(({ config }) => old?.some((variant) => variant.config === config));
+  return isEqual ? current : image;
+}
+
 /** A stack's revision keeps digests, so that a rollback does not follow a tag that has moved. */
-export function pinComposeImages(view: ClusterView, compose: YamlTree): YamlTree {
+export function pinComposeImages(
+  view: ClusterView,
+  compose: YamlTree,
+  planned: readonly StackService[],
+): YamlTree {
   const services = isMap(compose) ? compose["services"] : undefined;
   if (!isMap(compose) || !isMap(services)) return compose;
   const pinned = Object.entries(services).map(([name, service]) => {
     if (!isMap(service)) return [name, service];
-    const pin = pinImage(view, String(service["image"]));
+    const image = planned.find(({ key }) => key === name)?.container["Image"] ?? service["image"];
+    const pin = pinImage(view, String(image));
     const { volumes } = service;
     const mounts = isList(volumes) && { volumes: volumes.map((one) => pinMount(view, one)) };
     return [name, { ...service, ...(pin.ok && { image: pin.value.image }), ...mounts }];

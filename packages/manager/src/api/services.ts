@@ -32,7 +32,7 @@ import {
   readServiceSpec,
   type ServiceSpecContext,
 } from "./engine/service-spec.ts";
-import { pinImage } from "./find-image.ts";
+import { keepEqualImage, pinImage } from "./find-image.ts";
 import { createNetworkResolver } from "./networks.ts";
 import { listOrderWarnings } from "./volumes/warnings.ts";
 
@@ -238,12 +238,12 @@ function countDesired(view: ClusterView, { id, spec }: Service, completed: numbe
 }
 
 /** Resolves the network, bundle and image names in a service's spec when the spec is written. */
-export function createNameResolvers(view: ClusterView): NameResolvers {
+export function createNameResolvers(view: ClusterView, currentImage = ""): NameResolvers {
   return {
     cluster: view.cluster,
     network: createNetworkResolver(view),
     bundle: (reference) => resolveCodeBundleVersion(view, reference),
-    image: (reference) => pinImage(view, reference),
+    image: (reference) => pinImage(view, keepEqualImage(view, reference, currentImage)),
   };
 }
 

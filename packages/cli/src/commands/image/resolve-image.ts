@@ -29,24 +29,25 @@ export async function prepareServiceImage(
   what: string,
 ): Promise<Headers> {
   const headers = new LoginHeaders().forImage(image);
-  if (flags.resolveImage !== false) await refreshImage(api, image, headers, what);
+  if (flags.resolveImage !== false && (await hasTagMoved(api, image, headers, what)))
+    await pullClusterImage(api, image, headers);
   return headers;
 }
 
 /**
- * Pulls a stored image again if its tag has moved. A rejected login fails the command. Any
+ * Compares a stored image with its registry. A rejected login fails the command. Any
  * other failed lookup is a warning, so that services can be deployed during a registry's outage.
  */
-export async function refreshImage(
+export async function hasTagMoved(
   api: ApiClient,
   image: string,
   headers: Headers,
   what: string,
-): Promise<void> {
-  if (!isContainerImage(image) || image.includes("@")) return;
+): Promise<boolean> {
+  if (!isContainerImage(image) || image.includes("@")) return false;
   const stored = await findStoredDigest(api, image, what);
   // The write pulls an image that the cluster lacks, and fails if it cannot.
-  if (stored === undefined) return;
+  if (stored === undefined) return false;
   const current = await api.call({
     method: "GET",
     path: `/distribution/${image}/json`,
@@ -54,9 +55,7 @@ export async function refreshImage(
   });
   if (current.ok) {
     const schema = v.object({ Descriptor: v.object({ digest: v.string() }) });
-    if (v.parse(schema, current.value).Descriptor.digest !== stored)
-      await pullClusterImage(api, image, headers);
-    return;
+    return v.parse(schema, current.value).Descriptor.digest !== stored;
   }
   const { status } = current.error;
   const isLoginRejected = status === 403 && Object.keys(headers).length > 0;
@@ -65,6 +64,7 @@ export async function refreshImage(
   printNotice(
     `Warning: ${reason}\nUsing the cluster's copy of ${image}, which may be out of date.`,
   );
+  return false;
 }
 
 /** `image` must be a valid reference. */

@@ -74,6 +74,7 @@ export function printChanges(response: StackChanges): void {
     const sign = SIGNS[row.Action];
     if (sign === undefined) continue;
     print(`${paint(sign)} ${row.Kind} ${row.Name}`);
+    for (const reason of row.Reasons ?? []) print(`    ${reason}`);
   }
   const unchanged = changes.filter((row) => row.Action === "keep").length;
   if (unchanged > 0) print(`= ${plural(unchanged, "object")} unchanged`);

@@ -1,14 +1,13 @@
-/** Resolves the tags of a stack's services, as `--resolve-image` asks. */
+/** Resolves the tags of a stack's services, as `--resolve-image` and `skein.keep-image` ask. */
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
-import {
-  formatImageTag,
-  parseImageReference,
-  parsePinnedImage,
-} from "@skein/common/image/reference";
+import { isPinnedTag } from "@skein/common/image/reference";
 import type { ApiClient } from "../../api/client.ts";
+import { readLabels } from "../../stack/project-paths/uses.ts";
+import { pullClusterImage } from "../image/image.ts";
 import { LoginHeaders } from "../image/login-headers.ts";
-import { findStoredDigest, refreshImage } from "../image/resolve-image.ts";
+import { findStoredDigest, hasTagMoved } from "../image/resolve-image.ts";
 import { buildFilterQuery, callRoute, getServiceName } from "../shared/requests.ts";
+import { printNotice } from "../shared/target.ts";
 
 export const RESOLVE_IMAGE_MODES = ["always", "changed", "never"] as const;
 export type ResolveImageMode = (typeof RESOLVE_IMAGE_MODES)[number];
@@ -29,18 +28,31 @@ export async function resolveStackImages(
   const logins = new LoginHeaders();
   const headers = logins.forImages(services.flatMap(([, service]) => getImage(service) ?? []));
   if (mode === "never" || !isMap(tree) || services.length === 0) return { tree, headers };
-  const deployed = mode === "changed" ? await fetchDeployedImages(api, name, what) : undefined;
+
+  const deployed = await fetchDeployedImages(api, name, what);
   const uses = services.flatMap(([key, service]) => {
     const image = getImage(service);
     if (image === undefined || !isMap(service)) return [];
-    const pinned = deployed?.get(`${name}_${key}`) ?? "";
-    return [{ key, service, image, kept: isPinOf(pinned, image) ? pinned : undefined }];
+    const pinned = deployed.get(`${name}_${key}`) ?? "";
+    const isKept = (mode === "changed" || keepsImage(service)) && isPinnedTag(pinned, image);
+    return [{ key, service, image, kept: isKept ? pinned : undefined }];
   });
-  const changed = new Set(uses.filter(({ kept }) => kept === undefined).map(({ image }) => image));
+
+  const refresh = async (image: string): Promise<void> => {
+    const users = uses.filter((use) => use.image === image);
+    const isFollowed = users.some(({ kept }) => kept === undefined);
+    const login = logins.forImage(image);
+    if (mode === "changed" && !isFollowed) return;
+    if (!(await hasTagMoved(api, image, login, what))) return;
+    if (isFollowed) await pullClusterImage(api, image, login);
+    for (const { key } of users.filter(({ kept }) => kept !== undefined)) {
+      const remedy = `To update it: skein service update --image ${image} ${name}_${key}`;
+      printNotice(`service ${name}_${key} keeps its image, although its tag has moved. ${remedy}`);
+    }
+  };
   // All at once, so that a registry's outage costs one timeout.
-  await Promise.all(
-    [...changed].map((image) => refreshImage(api, image, logins.forImage(image), what)),
-  );
+  await Promise.all([...new Set(uses.map(({ image }) => image))].map(refresh));
+
   const resolved = Object.fromEntries(services);
   // A service keeps its image even if the tag has been pulled again for another service.
   for (const { key, service, image, kept } of uses) {
@@ -54,10 +66,8 @@ function getImage(service: YamlTree): string | undefined {
   return isMap(service) && typeof service["image"] === "string" ? service["image"] : undefined;
 }
 
-function isPinOf(pinned: string, image: string): boolean {
-  const reference = parseImageReference(image);
-  if (reference === undefined || reference.digest !== undefined) return false;
-  return parsePinnedImage(pinned)?.name === formatImageTag(reference);
+function keepsImage(service: YamlTree): boolean {
+  return String(readLabels(mapAt(service, "deploy"))["skein.keep-image"]) === "true";
 }
 
 /** The image of each of the stack's services, by service name. */

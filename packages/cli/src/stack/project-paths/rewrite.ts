@@ -1,5 +1,6 @@
 /** Replaces the relative bind mounts of a Compose tree with what their paths became. */
 import { posix } from "node:path";
+import { isDeployAbsent } from "@skein/common/compose/deploy";
 import { PATH_RECORD_KEY, type PathRecord } from "@skein/common/compose/path-record";
 import { isList, isMap, mapAt, type YamlMap, type YamlTree } from "@skein/common/compose/tree";
 import { formatBindLabel } from "@skein/common/model/bind-label";
@@ -171,7 +172,7 @@ function withBindPlacement(
     ...service,
     deploy: {
       ...deploy,
-      ...(!service["deploy"] && { "x-generated": true }),
+      ...(isDeployAbsent(service["deploy"]) && { "x-generated": true }),
       ...(sources.length > 0 && { labels }),
       ...(lacking.length > 0 && { placement: { ...placement, constraints } }),
     },

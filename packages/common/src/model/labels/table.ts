@@ -81,6 +81,8 @@ export const LABELS = {
   "skein.job.retries": { on: "service", ...choice("limited", "unlimited") },
   "skein.one-off": { on: "service" },
   "skein.depends_on": { on: "service" },
+  // Not below `skein.update`, where older managers refuse what they do not know.
+  "skein.keep-image": { on: "service", ...SWITCH },
   // The command line reads it from the Compose file.
   "skein.paths": { on: "service", alsoOn: "container" },
 

@@ -19,6 +19,7 @@ import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
 import { getStackFileStore } from "./file-store.ts";
 import { planStackFiles } from "./plan-files.ts";
+import { withKeptImage } from "./plan-images.ts";
 import { planStackNetworks, planUnusedNetworks } from "./plan-networks.ts";
 import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
 import { resolveSecretLabels } from "./plan-secret-labels.ts";
@@ -57,7 +58,8 @@ export function planStackDeployment(
   if (!files.ok) return files;
   const names = { network: networks.value.names, file: files.value.names };
   const wanted = resolveSecretLabels(context.view, request.name, stack, names.file);
-  const services = planStackServices(wanted.services, { request, context, names });
+  const kept = wanted.services.map((service) => withKeptImage(context.view, request, service));
+  const services = planStackServices(kept, { request, context, names });
   if (!services.ok) return services;
   const paths = planStackPaths(request, context.view, services.value);
   if (!paths.ok) return paths;
@@ -78,7 +80,7 @@ export function planStackDeployment(
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
   const revision = {
     note: request.note,
-    compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose))),
+    compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose), kept)),
     files: files.value.rows,
   };
   const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };

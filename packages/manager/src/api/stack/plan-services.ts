@@ -28,7 +28,9 @@ import {
   createNameResolvers,
   type ServiceWrite,
 } from "../services.ts";
+import { listChangeReasons } from "./change-reasons.ts";
 import type { StackFilePlan } from "./plan-files.ts";
+import { adviseOnMovedTag } from "./plan-images.ts";
 import type { StackNetworkPlan } from "./plan-networks.ts";
 import { allowPathBundles } from "./plan-paths.ts";
 import {
@@ -98,16 +100,14 @@ export function planStackServices(
   return ok({
     steps: all.flatMap(({ steps }) => steps),
     changes: [
-      ...writes.map(({ found, command, steps }): StackChange => {
-        const action = found === undefined ? "create" : steps.length > 0 ? "update" : "keep";
-        return { kind: "service", name: command.spec.name, action };
-      }),
+      ...writes.map((write) => describeWrite(write, write.steps.length > 0)),
       ...obsolete.map(
         ({ spec }): StackChange => ({ kind: "service", name: spec.name, action: "remove" }),
       ),
     ],
     warnings: [
       ...wanted.flatMap(({ warnings }) => warnings),
+      ...wanted.flatMap((row) => adviseOnMovedTag(context.view, row)),
       ...release.listWarnings(),
       ...writes.flatMap(({ steps, orderWarnings }) => (steps.length > 0 ? orderWarnings : [])),
       ...obsolete.flatMap(warnOfRemoval),
@@ -122,6 +122,16 @@ export function planStackServices(
       steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
     ),
   });
+}
+
+function describeWrite(
+  { found, command: { spec } }: WantedService,
+  hasSteps: boolean,
+): StackChange {
+  const { name } = spec;
+  if (found === undefined) return { kind: "service", name, action: "create" };
+  if (!hasSteps) return { kind: "service", name, action: "keep" };
+  return { kind: "service", name, action: "update", reasons: listChangeReasons(found, spec) };
 }
 
 interface Failure {

@@ -17,6 +17,7 @@ export interface StackChange {
   readonly kind: "service" | "network" | "config" | "secret";
   readonly name: string;
   readonly action: "create" | "update" | "keep" | "remove";
+  readonly reasons?: readonly string[];
 }
 
 /** A part of a deployment: its steps, and the changes to show for them. */

@@ -90,7 +90,7 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
       rollback: getParameter(request, "rollback"),
       ...rollbackTo(getParameter(request, "to")),
       ...getServiceDefaults(backend.config),
-      names: createNameResolvers(backend.view),
+      names: createNameResolvers(backend.view, service.spec.task.process.image),
     }),
   );
   if (!update.command.rollback) orThrow(validatePortsStayPrivate(service, update.command.spec));

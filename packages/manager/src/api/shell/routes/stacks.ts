@@ -211,7 +211,8 @@ function deploymentToJson(
 }
 
 function changeToJson(change: StackDeployment["changes"][number]) {
-  return { Kind: change.kind, Name: change.name, Action: change.action };
+  const { kind, name, action, reasons } = change;
+  return { Kind: kind, Name: name, Action: action, ...(reasons && { Reasons: reasons }) };
 }
 
 function buildContext(backend: ApiBackend): StackContext {
