@@ -122,6 +122,16 @@ describe("paths beside a Compose file, on remote nodes", function projectPaths()
     expect(JSON.parse(await deploy("second", "--json"))).to.include({ Changed: false });
   });
 
+  it("stop a checkout in which a directory is empty, unless a flag accepts that", async () => {
+    execFileSync("find", [join(checkouts, "second/app"), "-type", "f", "-delete"]);
+    const file = join(checkouts, "second/compose.yml");
+    const { code, text } = await manager.skein("deploy", "-c", file, "app");
+    expect([code, text.includes("./app is empty")], text).to.deep.equal([1, true]);
+    expect(await deploy("second", "--plan", "--allow-missing-files"))
+      .to.include("0 files instead of 3")
+      .and.include("~ service app_web\n    mount /app changed\n    secret /app/.env removed");
+  });
+
   it("take changed configuration and code, and keep the data", async () => {
     write({ ".env": "RELEASE=2", "site.conf": "two\n", "data/seed": "local\n" });
     write({ "app/main.sh": "code-2\n", "app/.env": "key-2\n" });

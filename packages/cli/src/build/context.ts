@@ -26,6 +26,7 @@ export interface BuildContext {
   /** The directory has no Dockerfile, and is built as a Node.js app. */
   readonly isGenerated: boolean;
   readonly bytes: number;
+  readonly entries: readonly Entry[];
   archive(): AsyncIterable<Uint8Array>;
 }
 
@@ -72,7 +73,7 @@ export function readBuildContext(
   }
   const stamps = new Map<string, string>();
   const missing = entries.filter((entry) => {
-    const stamp = stampFile(entry);
+    const stamp = kept && stampFile(entry);
     if (stamp) stamps.set(entry.name, stamp);
     if (kept?.has(stamp)) return false;
     // A key file is not kept, so every build finds it and warns.
@@ -85,7 +86,7 @@ export function readBuildContext(
       await addEntries(pack, directory, missing);
       if (kept) await addText(pack, UPLOADED_STAMPS_NAME, JSON.stringify([...stamps]));
     });
-  return { dockerfile, isGenerated: written === undefined, bytes, archive };
+  return { dockerfile, isGenerated: written === undefined, bytes, entries, archive };
 }
 
 /** Changes whenever the file does. No program can set the ctime back. */

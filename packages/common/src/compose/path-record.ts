@@ -19,6 +19,8 @@ const storedPathSchema = v.object({
   subpath: v.exactOptional(v.string()),
   /** Of what was sent. It never depends on the contents of a key file. */
   digest: v.exactOptional(v.string()),
+  /** How many files a bundle has. Absent if an earlier release sent it. */
+  files: v.exactOptional(v.number()),
   /** Of a volume's tracked files when it was filled, or "". Absent if deployed before 0.12.0. */
   tracked: v.exactOptional(v.string()),
 });

@@ -22,6 +22,7 @@ import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { findMissingBinds, listRequiredBinds } from "../../stack/absolute-binds.ts";
 import type { LoadedStack } from "../../stack/load.ts";
+import { listMissingFiles } from "../../stack/missing-files.ts";
 import { type PlannedPath, toBundleEntries } from "../../stack/project-paths/contents.ts";
 import type { DeployedBind, PathFacts } from "../../stack/project-paths/decide.ts";
 import { type PathPlan, planProjectPaths, reportPaths } from "../../stack/project-paths/plan.ts";
@@ -136,6 +137,18 @@ export async function checkAbsoluteBinds(
   const missing = nodes === undefined ? [] : findMissingBinds(added, nodes);
   if (missing.length > 0 && !isDetached) throw toRefusal(session.what, stack, missing);
   for (const finding of missing) printNotice(stack.formatFinding(finding));
+}
+
+export function checkMissingFiles(
+  { what }: PathSession,
+  stack: LoadedStack,
+  paths: PreparedPaths | undefined,
+  isBuilt: boolean,
+): void {
+  const problems = listMissingFiles(stack, paths, isBuilt);
+  if (problems.length === 0) return;
+  const remedy = "Nothing was changed. To deploy anyway, add --allow-missing-files.";
+  throw new CommandError(`Cannot ${what}:\n  ${problems.join("\n  ")}\n${remedy}`);
 }
 
 type Revisions = StackResponse["Revisions"];

@@ -40,6 +40,7 @@ import {
 } from "./report.ts";
 import {
   checkAbsoluteBinds,
+  checkMissingFiles,
   deployWithPaths,
   describeUploads,
   prepareProjectPaths,
@@ -54,6 +55,7 @@ type FileFlags = GlobalFlags & {
 };
 type DeployFlags = FileFlags &
   ReportFlags & {
+    readonly allowMissingFiles?: boolean;
     readonly build?: boolean;
     readonly note?: string;
     readonly replaceLabels?: boolean;
@@ -96,6 +98,7 @@ function addDeploy(parent: SkeinCommand): void {
     .description("Create or update a stack from a Compose file")
     .option("--plan", "Show the changes without applying them")
     .option("--no-build", "Do not build images")
+    .option("--allow-missing-files", "Accept missing submodules, LFS pointers and emptied paths")
     .addOption(
       new Option(
         "--resolve-image <when>",
@@ -232,6 +235,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   await checkAbsoluteBinds(session, { ...loaded, name }, flags.detach === true);
   const prepared = await prepareProjectPaths(session, { ...loaded, name });
   const paths = typeof prepared === "string" ? undefined : prepared;
+  if (!flags.allowMissingFiles) checkMissingFiles(session, loaded, paths, flags.build !== false);
   const built = await buildStackImages(api, paths?.stack ?? { ...loaded, name }, flags);
   const mode = flags.resolveImage ?? "always";
   const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);

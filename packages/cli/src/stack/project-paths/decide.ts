@@ -47,7 +47,7 @@ export interface PathFacts {
 }
 
 export interface DecidedPath extends ProjectPath {
-  readonly place: Omit<StoredPath, "digest" | "tracked">;
+  readonly place: Omit<StoredPath, "digest" | "files" | "tracked">;
 }
 type Place = DecidedPath["place"];
 
@@ -124,7 +124,12 @@ function decidePlace(path: ProjectPath, others: Others, facts: PathFacts): Resul
 
 /** P1 and P3. */
 function findKnownPlace(path: ProjectPath, others: Others, facts: PathFacts): Place | undefined {
-  const { digest: _digest, tracked: _tracked, ...stored } = facts.stored.get(path.key) ?? {};
+  const {
+    digest: _digest,
+    files: _files,
+    tracked: _tracked,
+    ...stored
+  } = facts.stored.get(path.key) ?? {};
   const place = "kind" in stored ? stored : findDeployedBind(path, facts);
   if (place === undefined) return findVolume(path, others, facts);
   // A project that moved on the nodes is followed. Another checkout on this machine is not.

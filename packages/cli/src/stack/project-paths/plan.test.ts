@@ -9,7 +9,10 @@ import { mapAt, type YamlMap } from "@skein/common/compose/tree";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { packDirectory } from "@skein/common/system/bundle/pack";
 import { expect } from "chai";
+import fc from "fast-check";
+import { withBuiltImages } from "../builds.ts";
 import { loadStack } from "../load.ts";
+import { listMissingFiles } from "../missing-files.ts";
 import { listBundleFiles, toBundleEntries } from "./contents.ts";
 import { derivePathName, type PathFacts } from "./decide.ts";
 import { PATH_ENTRIES_MAX } from "./limits.ts";
@@ -91,7 +94,10 @@ async function deploy(given: Services, known: Partial<PathFacts> = {}, more: Yam
   const plan = planned.value;
   const bundles = new Map(plan.paths.filter(needsBundle).map(({ key }) => [key, { image: IMAGE }]));
   const tree = rewriteComposePaths(loaded.value.tree, { ...plan, bundles, facts });
-  expect(readComposeStack(tree)).not.to.have.property("error");
+  const images = new Map(Object.keys(given).map((key) => [key, "box"]));
+  const hasBuild = Object.values(given).some((body) => "build" in body);
+  const sent = hasBuild ? withBuiltImages({ tree, contents: [] }, images).tree : tree;
+  expect(readComposeStack(sent)).not.to.have.property("error");
   const filled = new Map([...plan.fills.keys()].map((name) => [name, ["n1"]]));
   const volumes = new Set([...facts.volumes, ...Object.keys(mapAt(tree, "volumes"))]);
   return {
@@ -100,6 +106,7 @@ async function deploy(given: Services, known: Partial<PathFacts> = {}, more: Yam
     service: (key: string) => mapAt(mapAt(tree, "services"), key),
     kinds: Object.fromEntries(plan.paths.map(({ key, place }) => [key, place.kind])),
     warnings: reportPaths(plan, facts, filled).flatMap(({ Warnings }) => Warnings),
+    listMissing: () => listMissingFiles(loaded.value, { plan, facts }, true).join("\n"),
     after: { stored: new Map([...facts.stored, ...readPathRecord(tree)]), volumes },
   };
 }
@@ -514,5 +521,82 @@ describe("the files of --bundle", () => {
   it("are refused with a remedy for another link that leads outside", () => {
     fs.symlinkSync("..", join(root, "up"));
     expect(list).to.throw(/up is a link that points outside the bundle\n.*\.skeinignore/);
+  });
+});
+
+describe("files that a checkout lacks", () => {
+  const POINTER = `version https://git-lfs.github.com/spec/v1\noid sha256:${"a".repeat(64)}\nsize 9\n`;
+  const site = { web: ["./site:/site:ro"] };
+  const built = { web: { build: { context: ".", dockerfile_inline: "FROM box" } } };
+  const check = async (...args: Parameters<typeof deploy>) => (await deploy(...args)).listMissing();
+
+  function addSubmodule(path: string): void {
+    write({ ".gitmodules": `[submodule "a"]\r\n\tpath = ${path}\r\n\turl = ../a\r\n` });
+    fs.mkdirSync(join(root, path.replaceAll('"', "")), { recursive: true });
+  }
+
+  beforeEach(() => checkOut());
+  afterEach(() => {
+    for (const path of scratch.splice(0)) fs.rmSync(path, { recursive: true });
+  });
+
+  it("include a submodule in, at or around a path, until it is checked out", async () => {
+    addSubmodule("site/theme");
+    const mounts = ["site", "site/theme", "site/theme/css"].map((at) => ({ web: [`./${at}:/a`] }));
+    for (const services of [...mounts, built]) {
+      for (const isLocal of [false, true]) {
+        expect(await check(services, { isLocal })).to.include("site/theme is a submodule");
+      }
+    }
+    write({ "site/theme/css/a.css": "a" });
+    fs.mkdirSync(join(root, "site/empty"));
+    for (const services of [...mounts, built]) expect(await check(services)).to.equal("");
+  });
+
+  it("include a submodule whose name git quotes", async () => {
+    const property = fc.asyncProperty(fc.stringMatching(/^[a-z é#;=*]{1,8}$/), async (name) => {
+      checkOut();
+      addSubmodule(`"site/${name}"`);
+      expect(await check(site)).to.include(`site/${name} is a submodule`);
+    });
+    await fc.assert(property, { numRuns: 15 });
+  });
+
+  it("include an LFS pointer in a directory, a file, a build or a config", async () => {
+    write({ "site/a.png": POINTER });
+    const configs = { logo: { file: "./site/a.png" } };
+    const problems = [
+      await check(site),
+      await check({ web: ["./site/a.png:/a.png:ro"] }),
+      await check(built),
+      await check({ web: { configs: ["logo"] } }, {}, { configs }),
+    ];
+    for (const problem of problems) expect(problem).to.include("site/a.png is a Git LFS pointer");
+  });
+
+  it("exclude what is ignored, a package's, or not sent", async () => {
+    addSubmodule("site/theme");
+    write({
+      "site/a.png": POINTER,
+      "site/node_modules/a": POINTER,
+      "site/a.md": `# A\n${POINTER}`,
+    });
+    expect(await check(site, { volumes: new Set([volumeOf("./site")]) })).to.equal("");
+    write({ "site/.skeinignore": "theme\na.png", ".dockerignore": "site/theme\nsite/a.png" });
+    expect([await check(site), await check(built)]).to.deep.equal(["", ""]);
+  });
+
+  it("include those of an emptied bundle, until that is deployed", async () => {
+    write({ "site/index.html": "hi" });
+    const { after } = await deploy(site);
+    const stored = new Map([...after.stored].map(([key, { files: _files, ...old }]) => [key, old]));
+    expect((await deploy(site, { stored })).plan.record).to.deep.equal(stored);
+    checkOut({ "site/css/.gitkeep": "", "site/.skeinignore": "*.map" });
+    for (const known of [after, { stored }]) {
+      expect(await check(site, known)).to.include("./site is empty, but had files");
+    }
+    const accepted = await deploy(site, after);
+    checkOut({ "site/.gitkeep": "" });
+    expect(await check(site, accepted.after)).to.equal("");
   });
 });

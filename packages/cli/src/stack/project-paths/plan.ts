@@ -51,8 +51,24 @@ export function planProjectPaths(
 /** A volume's digests stay those of the files that filled it. */
 function toStoredPath(path: PlannedPath, facts: PathFacts): StoredPath {
   const { place, digest } = path;
+  if (place.kind === "bundle" && digest) {
+    // Adding the count to an older record would make a revision of an unchanged file.
+    const stored = facts.stored.get(path.key);
+    const isSame = stored?.name === place.name && stored.digest === digest;
+    return isSame ? stored : { ...place, digest, files: countFiles(path) };
+  }
   const tracked = place.kind === "volume" && { tracked: digestTrackedFiles(path, facts) };
   return findFilledRecord(path, facts) ?? { ...place, ...(digest && { digest }), ...tracked };
+}
+
+/** Placeholders such as `.gitkeep` do not count. */
+export function countFiles({ entries }: PlannedPath): number {
+  return entries.filter(
+    ({ kind, path }) =>
+      kind !== "directory" &&
+      path !== ".skeinignore" &&
+      !PLACEHOLDER_NAME.test(posix.basename(path)),
+  ).length;
 }
 
 /** P8, for a volume that exists. */
@@ -188,7 +204,10 @@ function describeOther(path: PlannedPath, facts: PathFacts): readonly string[] {
     return [`found only on ${holders.sort().join(" and ")}`];
   }
   const keys = kind === "bundle" ? path.entries.filter(isSecretEntry).length : 0;
+  const files = countFiles(path);
+  const before = facts.stored.get(path.key)?.files ?? files;
   return [
+    ...(files === before ? [] : [`${plural(files, "file")} instead of ${before}`]),
     ...(keys > 0 ? [`with ${plural(keys, "key file as a secret", "key files as secrets")}`] : []),
     ...(isWritablePath(path) ? ["read-only"] : []),
   ];
