@@ -1,4 +1,5 @@
 /** Responses of the routes under `/skein/v1`. Status, gossip and live have files of their own. */
+import { releaseFailureSchema } from "../model/stack.ts";
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
@@ -187,6 +188,8 @@ export const stackSummarySchema = v.object({
 export type StackSummary = Decoded<typeof stackSummarySchema>;
 
 export const stackResponseSchema = v.looseObject({
+  /** The last revision is being deployed, and a failure would undo it. */
+  MayReturn: v.exactOptional(v.boolean()),
   Revisions: v.array(
     v.looseObject({
       Number: v.number(),
@@ -197,6 +200,9 @@ export const stackResponseSchema = v.looseObject({
       Files: v.array(v.object({ Kind: v.string(), Key: v.string(), Name: v.string() })),
       /** It was replaced before it went live. */
       Abandoned: v.exactOptional(v.boolean()),
+      /** Absent for a revision of an earlier release. */
+      Outcome: v.exactOptional(v.string()),
+      Failure: v.exactOptional(releaseFailureSchema),
     }),
   ),
 });
@@ -217,6 +223,7 @@ export type StackChanges = Decoded<typeof stackChangesSchema>;
 
 export const deployedStackSchema = v.looseObject({
   ...stackChangesSchema.entries,
+  Revision: v.number(),
   Ignored: v.array(v.object({ Path: v.string(), Reason: v.string() })),
   /** In a dry run: the copies of volumes that the client must upload first. */
   Fills: v.exactOptional(

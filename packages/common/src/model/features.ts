@@ -119,6 +119,8 @@ export const FEATURES = {
 
   /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
   trials: 16,
+  /** The outcome of a stack's revision, and the return of a failed one. */
+  releaseOutcomes: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -111,3 +111,30 @@ export function readPortNumbers(port: EnginePortNumbers): PortNumbers {
   const { Protocol = "tcp", PublishedPort = 0, TargetPort = 0 } = port;
   return { protocol: Protocol, publishedPort: PublishedPort, targetPort: TargetPort };
 }
+
+type Port = PortNumbers & { readonly hostAddress?: string | undefined };
+
+export function hasHostAddress(port: Port): port is AddressedPort {
+  return port.hostAddress !== undefined;
+}
+
+/** The public ports of `after` that take the place of a loopback port. */
+export function listOpenedPorts(
+  before: readonly Port[],
+  after: readonly Port[],
+): readonly { readonly old: AddressedPort; readonly port: Port }[] {
+  const kept = new Set(after.filter(hasHostAddress).map(getPortNumbersKey));
+  const lost = before.filter(hasHostAddress).filter((port) => !kept.has(getPortNumbersKey(port)));
+  const wasPublic = new Set(before.filter((port) => !hasHostAddress(port)).map(getPortNumbersKey));
+  for (const port of lost) wasPublic.delete(getPortNumbersKey(port));
+  return after
+    .filter((port) => !hasHostAddress(port) && !wasPublic.has(getPortNumbersKey(port)))
+    .flatMap((port) =>
+      lost.filter((old) => isSuccessorPort(old, port)).map((old) => ({ old, port })),
+    );
+}
+
+export function isSuccessorPort(old: Port, port: Port): boolean {
+  const hasSameNumber = old.publishedPort !== 0 && old.publishedPort === port.publishedPort;
+  return old.protocol === port.protocol && (hasSameNumber || old.targetPort === port.targetPort);
+}

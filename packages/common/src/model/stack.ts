@@ -4,7 +4,8 @@
  */
 import * as v from "valibot";
 import type { StackId } from "../ids.ts";
-import { count, type Decoded, id, shortText, text } from "../schema.ts";
+import { count, type Decoded, flag, id, shortText, text } from "../schema.ts";
+import { serviceSpecSchema } from "./service.ts";
 
 /** Docker's CLI and ours put this label on the objects of a stack. */
 export const STACK_LABEL = "com.docker.stack.namespace";
@@ -25,6 +26,48 @@ export const stackFileSchema = v.object({
 });
 export type StackFileRow = Decoded<typeof stackFileSchema>;
 
+export const releaseFailureSchema = v.object({
+  service: shortText,
+  reason: shortText,
+  taskId: v.exactOptional(shortText),
+  /** What the automatic return did with each change. Absent if the release had no return. */
+  undo: v.exactOptional(
+    v.array(
+      v.object({
+        service: shortText,
+        /** `ran`: a job went back, but not what it did. */
+        action: v.picklist(["returned", "removed", "ran", "stayed"]),
+        reason: v.exactOptional(shortText),
+      }),
+    ),
+  ),
+});
+export type ReleaseFailure = Decoded<typeof releaseFailureSchema>;
+
+/** What a release does to one service. */
+export const releaseChangeSchema = v.object({
+  name: shortText,
+  /** A failure of this service returns the stack. */
+  returns: flag,
+  /** Absent if the release removes the service. */
+  spec: v.exactOptional(serviceSpecSchema),
+  /** Absent if the release adds the service. */
+  before: v.exactOptional(serviceSpecSchema),
+  /** Raft index of the deployment that replaced `before`. */
+  index: count,
+  /** That was an earlier deployment, which did not succeed. */
+  isInherited: flag,
+});
+export type ReleaseChange = Decoded<typeof releaseChangeSchema>;
+
+const stackReleaseSchema = v.object({
+  /** Raft index and store time of the deployment. */
+  index: count,
+  startedAt: count,
+  changes: v.array(releaseChangeSchema),
+});
+export type StackRelease = Decoded<typeof stackReleaseSchema>;
+
 export const stackRevisionSchema = v.object({
   /** From 1, one higher at each deployment that changed something. */
   number: count,
@@ -35,8 +78,13 @@ export const stackRevisionSchema = v.object({
   /** The merged, completed Compose tree as JSON, without contents of configs and secrets. */
   compose: text,
   files: v.array(stackFileSchema),
-  /** The next revision came while changes of this one were still held, so it never went live. */
+  /** The next revision came while changes of this one were still held or could be undone. */
   abandoned: v.exactOptional(v.literal(true)),
+  /** Since command version 16. `returned` marks the revision that an automatic return adds. */
+  outcome: v.exactOptional(
+    v.picklist(["deploying", "succeeded", "failed", "superseded", "returned"]),
+  ),
+  failure: v.exactOptional(releaseFailureSchema),
 });
 export type StackRevision = Decoded<typeof stackRevisionSchema>;
 
@@ -48,5 +96,35 @@ export const stackSchema = v.object({
   name: shortText,
   /** Oldest first; the last one is in effect. */
   revisions: v.array(stackRevisionSchema),
+  /** The changes that have neither succeeded nor been undone. Since command version 16. */
+  release: v.exactOptional(stackReleaseSchema),
 });
 export type Stack = Decoded<typeof stackSchema>;
+
+export function isGoodRevision({ abandoned, outcome }: StackRevision): boolean {
+  return abandoned !== true && outcome !== "failed" && outcome !== "deploying";
+}
+
+/** The revision that a rollback or an automatic return goes to. */
+export function findRollbackTarget(revisions: readonly StackRevision[]): StackRevision | undefined {
+  return revisions.slice(0, -1).findLast(isGoodRevision);
+}
+
+/** True while the stack's release runs, if a failure would return it. */
+export function mayReturn({ revisions, release }: Stack): boolean {
+  const isRunning = revisions.at(-1)?.outcome === "deploying";
+  return isRunning && release?.changes.some(({ returns }) => returns) === true;
+}
+
+/** Why the last deployment failed, if it did. */
+export function findLastFailure(revisions: readonly StackRevision[]): ReleaseFailure | undefined {
+  return revisions.findLast(({ outcome }) => outcome !== "returned")?.failure;
+}
+
+/** Why the return of the last deployment left a service as it was, if it did. */
+export function findStayReason(
+  revisions: readonly StackRevision[],
+  name: string,
+): string | undefined {
+  return findLastFailure(revisions)?.undo?.find(({ service }) => service === name)?.reason;
+}

@@ -13,7 +13,7 @@ import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
 import { findOpenPaths } from "./engine/password-rules.ts";
-import { listEndedProtections } from "./engine/protections.ts";
+import { listEndedProtections } from "../leader/releases/protections.ts";
 import { countReplicas, listSharingWarnings } from "./volumes/warnings.ts";
 
 export interface SpecReplacement {

@@ -9,7 +9,7 @@ import type { VolumeSet } from "@skein/common/model/volume-set";
 import { coversAll, isOptedOut } from "../leader/volumes/sets/coverage.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
-import { listVolumeSources } from "../store/volumes/mounts.ts";
+import { listCapturedSources } from "../store/volumes/mounts.ts";
 
 export interface DataPlace {
   readonly item: OffsiteVolume;
@@ -26,12 +26,6 @@ export interface DataPlace {
 }
 
 const REMEDY = "keep the data in a named volume";
-
-export function listCapturedSources({ task }: ServiceSpec): readonly string[] {
-  const hasOptions = (name: string) =>
-    task.process.mounts?.some(({ source, storage }) => source === name && storage !== undefined);
-  return listVolumeSources(task).filter((name) => !hasOptions(name));
-}
 
 /** The writable mounts whose files outlive a task, but are in no set. */
 export function listUncapturedMounts(spec: ServiceSpec): readonly Mount[] {

@@ -4,6 +4,7 @@
  * view is skipped when it is applied.
  */
 
+import { superviseReleases } from "./releases/controller.ts";
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
@@ -35,6 +36,7 @@ export interface Controller {
 export const controllers: readonly Controller[] = [
   { name: "volumes", decide: claimVolumes },
   { name: "volume-sets", decide: reconcileVolumeSets },
+  { name: "stacks", decide: superviseReleases },
   { name: "release", decide: releaseHeldChanges },
   { name: "replicated", decide: reconcileReplicated },
   { name: "global", decide: reconcileGlobal },

@@ -21,6 +21,7 @@ export const COMMAND_VERSION_FIRST = 1;
  */
 const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
   "change-images": "images",
+  "end-release": "releaseOutcomes",
   "hold-service": "heldChanges",
   "release-service": "heldChanges",
   "reinstate-tasks": "fallbacks",
@@ -99,6 +100,8 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
     "portAddress",
     serviceField(({ ports }) => ports.some(({ hostAddress }) => hostAddress !== undefined)),
   ],
+  ["releaseOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
+  ["releaseOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],
   ["unconfined", serviceField(({ task }) => task.process.rights?.unconfined === true)],
   ["heldChanges", (command) => isServiceWrite(command) && command.run !== undefined],

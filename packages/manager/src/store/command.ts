@@ -38,7 +38,11 @@ import {
   serviceSpecSchema,
   updateStatusSchema,
 } from "@skein/common/model/service";
-import { stackRevisionSchema } from "@skein/common/model/stack";
+import {
+  releaseChangeSchema,
+  releaseFailureSchema,
+  stackRevisionSchema,
+} from "@skein/common/model/stack";
 import { taskStatusSchema } from "@skein/common/model/task";
 import { desiredStateSchema, taskStateSchema } from "@skein/common/model/task-state";
 import { trialSchema } from "@skein/common/model/trial";
@@ -163,6 +167,8 @@ const simpleCommandSchema = variant("kind", [
     run: v.exactOptional(flag),
     /** Puts the new tasks on trial for this long. */
     trialMs: v.exactOptional(count),
+    /** The write undoes a failed release, and counts as a rollback. */
+    undoes: v.exactOptional(v.pick(updateStatusSchema, ["failedTask", "reason"])),
   }),
   /** Records a trial's evidence or its end. A no-op unless the trial of `since` is still open. */
   v.object({
@@ -404,13 +410,38 @@ const writeStackSchema = v.object({
   /** Version of the row that was read; 0: there is no such stack yet. */
   version: count,
   /** If absent, the stack is removed. */
-  revision: v.exactOptional(v.omit(stackRevisionSchema, ["number", "at", "abandoned"])),
+  revision: v.exactOptional(v.pick(stackRevisionSchema, ["note", "compose", "files"])),
+  /**
+   * Starts a release. To keep the entry small, `spec` defaults to what the steps write. Only an
+   * inherited change has `index` and `before`.
+   */
+  changes: v.exactOptional(
+    v.array(
+      v.object({
+        ...v.pick(releaseChangeSchema, ["name", "returns", "spec", "before"]).entries,
+        index: v.exactOptional(count),
+      }),
+    ),
+  ),
   /** The stack has no row. The steps act on objects that carry the stack's label. */
   isLabelOnly: v.exactOptional(v.literal(true)),
   steps: v.array(simpleCommandSchema),
 });
 
-export const commandSchema = variant("kind", [simpleCommandSchema, writeStackSchema]);
+/** Records the outcome of a stack's last revision. The steps undo a failed one. */
+const endReleaseSchema = v.object({
+  kind: v.literal("end-release"),
+  stackId: id<StackId>(),
+  version: count,
+  failure: v.exactOptional(releaseFailureSchema),
+  steps: v.array(simpleCommandSchema),
+});
+
+export const commandSchema = variant("kind", [
+  simpleCommandSchema,
+  writeStackSchema,
+  endReleaseSchema,
+]);
 export type Command = Decoded<typeof commandSchema>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { readonly kind: K }>;
 

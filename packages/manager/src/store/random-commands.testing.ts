@@ -235,6 +235,8 @@ const MAKERS: readonly Maker[] = [
   ...VOLUME_MAKERS,
   ...DOMAIN_MAKERS,
   ...VERSION_MAKERS,
+  endRelease,
+  endRelease,
   writeStack,
   writeStack,
   (view, { items }) => ({
@@ -288,7 +290,7 @@ function setUpdateStatus(view: ClusterView, { a, b, off, flag }: Draw): Command 
 }
 
 /** Usually keeps only the command kinds that are allowed as steps. */
-function writeStack(view: ClusterView, draw: Draw): Command {
+function writeStack(view: ClusterView, draw: Draw): CommandOf<"write-stack"> {
   const { a, b, items, off, flag } = draw;
   const id = stackId(`k${a % 2}`);
   const steps = items
@@ -297,9 +299,7 @@ function writeStack(view: ClusterView, draw: Draw): Command {
       return make(view, { ...draw, items: [], a: item.a, b: item.b });
     })
     .filter((step): step is StackStep => {
-      return (
-        step.kind !== "write-stack" && (b % 5 === 0 || /config|secret|-service/.test(step.kind))
-      );
+      return !("steps" in step) && (b % 5 === 0 || /config|secret|-service/.test(step.kind));
     });
   return {
     kind: "write-stack",
@@ -310,6 +310,30 @@ function writeStack(view: ClusterView, draw: Draw): Command {
     ...(flag && b % 6 === 0 ? { isLabelOnly: true } : {}),
     steps,
   };
+}
+
+/** Starts a release, or ends the one that runs. Another service's ports make a step fail. */
+function endRelease(view: ClusterView, draw: Draw): Command {
+  const { a, b, flag } = draw;
+  const write = writeStack(view, draw);
+  if (!hasFeature(view.cluster, "releaseOutcomes")) return write;
+  const services = view.services.list().slice(0, 2);
+  const stack = view.stacks.list().find((row) => row.revisions.at(-1)?.outcome === "deploying");
+  if (stack === undefined) {
+    const changes = services.map(({ spec }) => {
+      return { name: spec.name, returns: flag, ...(b % 4 === 0 && { index: a, before: spec }) };
+    });
+    return { ...write, changes, steps: write.steps.slice(0, b % 2) };
+  }
+
+  const end = { kind: "end-release", stackId: stack.id, version: stack.version } as const;
+  if (b % 3 === 0 || stack.revisions.length === 1) return { ...end, steps: [] };
+  const undo = services.map(({ spec }) => ({ service: spec.name, action: "returned" }) as const);
+  const steps = services.map(({ id, version, spec: own }): StackStep => {
+    const spec = { ...own, ports: services[a % 2]?.spec.ports ?? [] };
+    return { kind: "update-service", serviceId: id, version, spec, rollback: false, undoes: {} };
+  });
+  return { ...end, failure: { service: "web", reason: "exit 1", undo }, steps };
 }
 
 function unregisterManager(view: ClusterView, draw: Draw): Command {

@@ -148,6 +148,8 @@ function describeRequest(command: Command): string {
     case "update-service":
     case "write-stack":
       return `${kind} ${updatedObject(command)} version ${command.version}`;
+    case "end-release":
+      return `${kind} ${command.stackId}`;
     case "retire-volume":
       return `${kind} ${command.name} ${command.nodeId}`;
     case "run-job":

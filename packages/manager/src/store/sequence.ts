@@ -7,8 +7,9 @@
  *   E2. There is one write per row, from its state before the first step to its state after the
  *       last step.
  */
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type CommandDispatch, dispatchCommand } from "./apply/handlers.ts";
-import type { Command, CommandOf } from "./command.ts";
+import type { Command, CommandError, CommandOf } from "./command.ts";
 import type { AppliedCommand, CommandOutcome } from "./draft.ts";
 import { invalidStackStepError } from "./errors.ts";
 import type { StoreTables } from "./tables.ts";
@@ -28,21 +29,28 @@ const STACK_STEPS: ReadonlySet<Command["kind"]> = new Set([
   "remove-secret",
 ]);
 
+type StackCommand = CommandOf<"write-stack" | "end-release">;
+
 export function applyStackSteps(
   tables: StoreTables,
   run: Omit<CommandDispatch, "view">,
-  command: CommandOf<"write-stack">,
+  command: StackCommand,
 ): CommandOutcome {
-  const invalid = command.steps.find((step) => !STACK_STEPS.has(step.kind));
+  const mayPause = command.kind === "end-release";
+  const invalid = command.steps.find(
+    ({ kind }) => !STACK_STEPS.has(kind) && !(mayPause && kind === "set-update-status"),
+  );
   if (invalid !== undefined) return invalidStackStepError(invalid.kind);
   const cursor = tables.addressCursor;
   const done: TableWrite[] = [];
   const results: AppliedCommand[] = [];
   let rejected: CommandOutcome | undefined;
+  let reduced: StackCommand | undefined;
   for (const step of [command, ...command.steps]) {
     const outcome = dispatchCommand({ ...run, view: tables }, step);
     if (!outcome.ok) {
       rejected = outcome;
+      reduced = withoutRejectedStep(command, step, outcome.error);
       break;
     }
     results.push(outcome.value);
@@ -55,6 +63,7 @@ export function applyStackSteps(
   const addressCursor = tables.addressCursor;
   for (const write of done.toReversed()) tables.commit(inverse(write));
   tables.setAddressCursor(cursor);
+  if (reduced !== undefined) return applyStackSteps(tables, run, reduced);
   if (rejected !== undefined) return rejected;
   return {
     ok: true,
@@ -62,8 +71,26 @@ export function applyStackSteps(
   };
 }
 
+/** A service that cannot go back, as when its port was taken, does not stop the others. */
+function withoutRejectedStep(
+  command: StackCommand,
+  step: Command,
+  { code, message }: CommandError,
+): StackCommand | undefined {
+  if (command.kind !== "end-release" || !command.failure?.undo) return undefined;
+  const isWrite = step.kind === "create-service" || step.kind === "update-service";
+  if (!isWrite || code === "version-conflict") return undefined;
+
+  const reason = message.slice(0, SHORT_TEXT_MAX);
+  const undo = command.failure.undo.map((row) =>
+    row.service === step.spec.name ? ({ ...row, action: "stayed", reason } as const) : row,
+  );
+  const steps = command.steps.filter((other) => other !== step);
+  return { ...command, failure: { ...command.failure, undo }, steps };
+}
+
 function mergeResults(
-  command: CommandOf<"write-stack">,
+  command: StackCommand,
   results: readonly AppliedCommand[],
 ): AppliedCommand["accepted"] {
   return {

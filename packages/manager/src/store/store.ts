@@ -211,7 +211,7 @@ class ReplicatedStore implements Store {
     };
     const run = { view: this.#tables, ctx, handlers: this.#handlers, caught };
     const outcome =
-      command.kind === "write-stack"
+      "steps" in command
         ? applyStackSteps(this.#tables, run, command)
         : dispatchCommand(run, command);
     const changes = outcome.ok ? this.#commit(ctx, outcome.value) : [];

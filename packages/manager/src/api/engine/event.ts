@@ -17,7 +17,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
 import { taskToContainer } from "../tasks.ts";
 import { listSetEvents } from "../volumes/set-status/events.ts";
-import { listEndedProtections } from "./protections.ts";
+import { listEndedProtections } from "../../leader/releases/protections.ts";
 import { changeToTaskEvent, type EventNameLookup } from "./task-event.ts";
 
 /** Returns the events of one change in order: Docker's, and for a task also our own task event. */

@@ -4,10 +4,10 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
 import { readLabel } from "@skein/common/model/labels/read";
 import {
-  type AddressedPort,
   formatAddressedPort,
   getPortNumbersKey,
-  type PortNumbers,
+  hasHostAddress,
+  listOpenedPorts,
   PUBLIC_ADDRESS,
 } from "@skein/common/model/port-address";
 import type { PortSpec, Service, ServiceSpec } from "@skein/common/model/service";
@@ -35,14 +35,8 @@ export function applyPortAddressLabel(
     const hostAddress = addresses.get(getPortNumbersKey(port)) ?? PUBLIC_ADDRESS;
     return hostAddress === PUBLIC_ADDRESS ? port : { ...port, hostAddress };
   });
-  const conflict = findConflict(spec, ports.filter(hasAddress));
+  const conflict = findConflict(spec, ports.filter(hasHostAddress));
   return conflict === undefined ? ok({ ...spec, ports }) : badRequest(`${what}: ${conflict}`);
-}
-
-type Port = PortNumbers & { readonly hostAddress?: string | undefined };
-
-function hasAddress(port: Port): port is AddressedPort {
-  return port.hostAddress !== undefined;
 }
 
 function findConflict({ labels, task }: ServiceSpec, own: readonly PortSpec[]): string | undefined {
@@ -81,23 +75,4 @@ export function validatePortsStayPrivate(service: Service, next: ServiceSpec): C
       `Keep it private with ${at(old.hostAddress)} in --publish-add or the label ` +
       `skein.placement.ports. To open it to other machines, write ${at(PUBLIC_ADDRESS)}.`,
   );
-}
-
-/** The public ports of `after` that take the place of a loopback port. */
-export function listOpenedPorts(
-  before: readonly Port[],
-  after: readonly Port[],
-): readonly { readonly old: AddressedPort; readonly port: Port }[] {
-  const kept = new Set(after.filter(hasAddress).map(getPortNumbersKey));
-  const lost = before.filter(hasAddress).filter((port) => !kept.has(getPortNumbersKey(port)));
-  const wasPublic = new Set(before.filter((port) => !hasAddress(port)).map(getPortNumbersKey));
-  for (const port of lost) wasPublic.delete(getPortNumbersKey(port));
-  return after
-    .filter((port) => !hasAddress(port) && !wasPublic.has(getPortNumbersKey(port)))
-    .flatMap((port) => lost.filter((old) => isSuccessor(old, port)).map((old) => ({ old, port })));
-}
-
-function isSuccessor(old: Port, port: Port): boolean {
-  const hasSameNumber = old.publishedPort !== 0 && old.publishedPort === port.publishedPort;
-  return old.protocol === port.protocol && (hasSameNumber || old.targetPort === port.targetPort);
 }

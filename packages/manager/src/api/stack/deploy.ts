@@ -3,17 +3,23 @@
  * the file, and a list of the changes that it will make.
  *
  * Invariants:
- *   K1. Deploying is idempotent: a file deployed twice restarts nothing but a failed migration.
+ *   K1. Deploying is idempotent: a file deployed twice restarts nothing but what has failed.
  *   K2. Only objects with the stack's label are changed or removed.
  *   K3. A revision never holds the value of a secret, because revisions are shown to users.
  *   K5. A protection that was added outside the file stays, unless the request replaces labels.
  */
 
+import { listReturningServices, planReleaseChanges } from "./plan-outcome.ts";
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { readComposeStack } from "@skein/common/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { stackId } from "@skein/common/ids";
-import { validateStackName } from "@skein/common/model/stack";
+import {
+  findLastFailure,
+  findRollbackTarget,
+  type Stack,
+  validateStackName,
+} from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
@@ -84,13 +90,46 @@ export function planStackDeployment(
     files: files.value.rows,
   };
   const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };
-  const input = { request, context, steps, revision };
+  const returning = listReturningServices(context.view, request, stack.services);
+  const release = planReleaseChanges(context.view, request, services.value, returning);
+  const input = { request, context, steps, revision, release };
   // Unused configs and secrets are removed only along with a real change. Otherwise the removal
   // would add a revision, which pushes an older revision out of the history.
   if (buildCommand(input) === undefined) return ok({ ...found, command: undefined, changes });
   const pruned = files.value.after;
   const command = buildCommand({ ...input, steps: [...steps, ...pruned.steps] });
   return ok({ ...found, command, changes: [...changes, ...pruned.changes] });
+}
+
+/** Without `to`, a rollback after an automatic return only finishes that return. */
+export function buildRollbackRequest(
+  { name, revisions }: Stack,
+  to?: string,
+): Checked<StackRequest> {
+  const revision =
+    to === undefined
+      ? findRollbackTarget(revisions)
+      : revisions.find(({ number }) => number === Number(to));
+  if (revision === undefined) {
+    const available = revisions.map(({ number }) => number).join(", ");
+    const none = `there is no previous revision${revisions.length > 1 ? " that worked" : ""}`;
+    const reason = to === undefined ? none : `no revision ${to}`;
+    return badRequest(
+      `Cannot roll back stack ${name}: ${reason} (available revisions: ${available})`,
+    );
+  }
+
+  const undo = to === undefined ? findLastFailure(revisions)?.undo : undefined;
+  const only = undo?.filter(({ action }) => action === "stayed").map(({ service }) => service);
+  return ok({
+    name,
+    // The cast is safe: the stored text came from `JSON.stringify` of a tree.
+    compose: JSON.parse(revision.compose) as YamlTree,
+    contents: undefined,
+    revision,
+    note: `rolled back to ${revision.number}`,
+    ...(only && { only }),
+  });
 }
 
 /** Redacts the secret values that are written inline in the file (K3). */
@@ -109,6 +148,7 @@ interface CommandInput {
   readonly context: StackContext;
   readonly steps: readonly StackStep[];
   readonly revision: NonNullable<CommandOf<"write-stack">["revision"]>;
+  readonly release: Pick<CommandOf<"write-stack">, "changes">;
 }
 
 function buildCommand({
@@ -116,10 +156,11 @@ function buildCommand({
   context,
   steps,
   revision,
+  release,
 }: CommandInput): CommandOf<"write-stack"> | undefined {
   const found = findStack(context.view, request.name);
   const last = found?.revisions.at(-1);
-  if (steps.length === 0 && last?.compose === revision.compose) return undefined;
+  if (steps.length === 0 && last?.compose === revision.compose && !last.failure) return undefined;
   return {
     kind: "write-stack",
     stackId: found?.id ?? stackId(context.newId()),
@@ -127,6 +168,7 @@ function buildCommand({
     version: found?.version ?? 0,
     revision,
     steps,
+    ...release,
   };
 }
 

@@ -2,7 +2,7 @@
 
 import type { StackResponse, StackSummary } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import { STACK_LABEL, type Stack } from "@skein/common/model/stack";
+import { mayReturn, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
 import { belongsToStack } from "./types.ts";
 
@@ -36,14 +36,19 @@ export function stackToJson(stack: Stack): StackResponse {
     Version: { Index: stack.version },
     CreatedAt: formatWallTime(stack.createdAt),
     UpdatedAt: formatWallTime(stack.updatedAt),
-    Revisions: stack.revisions.map(({ number, at, note, compose, files, abandoned }) => ({
-      Number: number,
-      At: formatWallTime(at),
-      Note: note,
-      // Safe to parse: the stored text came from `JSON.stringify`.
-      Compose: JSON.parse(compose) as unknown,
-      Files: files.map(({ kind, key, name }) => ({ Kind: kind, Key: key, Name: name })),
-      ...(abandoned && { Abandoned: true }),
-    })),
+    ...(mayReturn(stack) && { MayReturn: true }),
+    Revisions: stack.revisions.map(
+      ({ number, at, note, compose, files, abandoned, outcome, failure }) => ({
+        Number: number,
+        At: formatWallTime(at),
+        Note: note,
+        // Safe to parse: the stored text came from `JSON.stringify`.
+        Compose: JSON.parse(compose) as unknown,
+        Files: files.map(({ kind, key, name }) => ({ Kind: kind, Key: key, Name: name })),
+        ...(abandoned && { Abandoned: true }),
+        ...(outcome && { Outcome: outcome }),
+        ...(failure && { Failure: failure }),
+      }),
+    ),
   };
 }

@@ -10,6 +10,7 @@ import { ok } from "@skein/common/result";
 import { buildNetworkCreate, createNetworkResolver } from "../networks.ts";
 import {
   belongsToStack,
+  findStack,
   type StackContext,
   type StackPlanPart,
   type StackRequest,
@@ -84,16 +85,24 @@ function requireOwned(request: StackRequest, name: string, found: OverlayNetwork
   );
 }
 
-/** A network that the old version of a held service uses is left to a later deployment. */
+/** A network that an old version may still need is left to a later deployment. */
 export function planUnusedNetworks(
   request: StackRequest,
   { view }: StackContext,
   { names }: StackNetworkPlan,
   unchanged: readonly Service[],
 ): StackPlanPart {
+  if (request.only !== undefined) return { steps: [], changes: [] };
+  const { changes = [] } = findStack(view, request.name)?.release ?? {};
+  const specs = [
+    ...unchanged.map(({ spec }) => spec),
+    ...(changes.some(({ returns }) => returns)
+      ? changes.flatMap(({ before }) => before ?? [])
+      : []),
+  ];
   const used = new Set([
     ...[...names.values()].map(({ id }) => id),
-    ...unchanged.flatMap(({ spec }) => spec.task.networks ?? []).map(({ networkId }) => networkId),
+    ...specs.flatMap(({ task }) => task.networks ?? []).map(({ networkId }) => networkId),
   ]);
   const obsolete = view.networks.list().filter((network) => {
     const isOurs = belongsToStack(request.name, network.spec.labels);

@@ -10,12 +10,15 @@ import { readComposeStack } from "@skein/common/compose/stack";
 import { findLabelRow, isLabelOn } from "@skein/common/model/labels/read";
 import type { Labels } from "@skein/common/model/labels/row";
 import { splitLabelList } from "@skein/common/model/labels/values";
-import { formatAddressedPort, readPortNumbers } from "@skein/common/model/port-address";
+import {
+  formatAddressedPort,
+  listOpenedPorts,
+  readPortNumbers,
+} from "@skein/common/model/port-address";
 import type { Service } from "@skein/common/model/service";
-import type { StackRevision } from "@skein/common/model/stack";
+import { findStayReason, type StackRevision } from "@skein/common/model/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
-import { listOpenedPorts } from "../engine/service-port-addresses.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import { mapSecretNames } from "./plan-secret-labels.ts";
 
@@ -125,7 +128,8 @@ function wasInFile(
   const isRolledBack = found.updateStatus?.state.startsWith("rollback");
   const undone = found.held ?? (isRolledBack ? { spec: found.previousSpec } : undefined);
   const isBehind = undone && !hasEntry(undone.spec?.labels ?? {}, label, entry);
-  return revisions.slice(isBehind ? 0 : -1).some((revision) => {
+  const hasStayed = findStayReason(revisions, found.spec.name) !== undefined;
+  return revisions.slice(isBehind ? 0 : hasStayed ? -2 : -1).some((revision) => {
     const service = readServices(revision).find(({ key }) => key === wanted.key);
     return service && hasEntry(readFileLabels(service), label, entry);
   });

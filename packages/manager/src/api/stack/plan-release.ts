@@ -6,6 +6,10 @@
  * Invariants:
  *   K4. Returning to a revision that was live holds no update, and runs no job that others need.
  */
+import { isSingleton } from "@skein/common/model/singleton";
+import { sharesPortOrVolume } from "../../leader/releases/changes.ts";
+import { buildHoldStep } from "../../leader/releases/plan-return.ts";
+import { findRetry } from "./plan-outcome.ts";
 import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
@@ -45,9 +49,11 @@ export class ReleasePlanner {
   readonly #specs: readonly ServiceSpec[];
   readonly #isRollback: boolean;
   readonly #isSupported: boolean;
+  readonly #only: StackRequest["only"];
 
   constructor(view: ClusterView, request: StackRequest, wanted: readonly WantedService[]) {
     this.#view = view;
+    this.#only = request.only;
     this.#wanted = new Map(wanted.map((row) => [row.command.spec.name, row]));
     this.#specs = wanted.map(({ command }) => command.spec);
     this.#isRollback = returnsToLiveRevision(view, request);
@@ -58,6 +64,9 @@ export class ReleasePlanner {
   planWrite(wanted: WantedService): readonly StackStep[] {
     const { found, command, trialMs } = wanted;
     const { spec } = command;
+    const isRetried = found !== undefined && findRetry(this.#view, found) !== undefined;
+    if (this.#only?.includes(spec.name) === false && !isRetried) return [];
+
     const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
     if (found === undefined) return [write];
@@ -69,21 +78,36 @@ export class ReleasePlanner {
     if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn, ...trial });
     const discard = found.held === undefined ? [] : [buildHoldStep(found)];
     if (this.#needsRerun(wanted)) return [...discard, { ...command, run: true }];
-    return isChanged(wanted) ? [...discard, { ...write, ...trial }] : discard;
+    const isWritten = isChanged(wanted) || (isRetried && found.job === undefined);
+    return isWritten ? [...discard, { ...write, ...trial }] : discard;
   }
 
   /** The old version may need a service that the file no longer has, so its removal waits too. */
-  planRemoval(service: Service): readonly StackStep[] {
+  planRemoval(service: Service, mayReturn: boolean): readonly StackStep[] {
     const waits = [...this.#wanted.values()]
       .filter((wanted) => this.#isSupported && isChanged(wanted))
       .flatMap(({ command }) => this.#findWait(command.spec)?.split(",") ?? []);
     // A job often shares a volume with services that stay. Only a new one can be its successor.
     const isReplaced = [...this.#wanted.values()]
       .filter(({ found }) => service.job === undefined || found === undefined)
-      .some(({ command }) => sharesPortOrVolume(service, command.spec));
-    const isWaiting = waits.length > 0 || this.#findJobWait(service, true) !== undefined;
+      .some(({ command }) =>
+        sharesPortOrVolume({ ...service.spec, ports: service.ports }, command.spec),
+      );
+    const isWaiting =
+      waits.length > 0 ||
+      (mayReturn && this.#staysForReturn(service)) ||
+      this.#findJobWait(service, true) !== undefined;
     if (!isWaiting || isReplaced) return [{ kind: "remove-service", serviceId: service.id }];
     return this.#hold(service, { dependsOn: [...new Set(waits)].sort().join(",") });
+  }
+
+  /** A new service may be this one under another name, and need its role or its resources. */
+  #staysForReturn({ spec: { task }, job }: Service): boolean {
+    const changed = [...this.#wanted.values()].filter(isChanged);
+    const isExclusive =
+      isSingleton(task) || (task.reservedMemoryBytes ?? task.reservedNanoCpus ?? task.generic);
+    if (job !== undefined || (isExclusive && changed.some(({ found }) => !found))) return false;
+    return changed.some(({ found }) => found);
   }
 
   /** A cluster in the middle of an upgrade deploys as earlier releases did. */
@@ -143,7 +167,8 @@ export class ReleasePlanner {
   /** Deploying again retries a failed migration, whose cause may have been outside the file. */
   #needsRerun({ found, command }: WantedService): boolean {
     if (found === undefined || !this.#isSupported || this.#isRollback) return false;
-    if (!isReleaseJob(command.spec, this.#specs)) return false;
+    if (found.job === undefined) return false;
+    if (!isReleaseJob(command.spec, this.#specs) && !findRetry(this.#view, found)) return false;
     const { state, tasks } = summarizeJobRun(this.#view, found);
     const isRunning = tasks.some(({ status }) => status.state === "running");
     return (state === "failed" || state === "retrying") && !isRunning;
@@ -151,7 +176,7 @@ export class ReleasePlanner {
 }
 
 function returnsToLiveRevision(view: ClusterView, { name, revision }: StackRequest): boolean {
-  if (revision === undefined || revision.abandoned === true) return false;
+  if (revision === undefined || revision.abandoned || revision.failure) return false;
   const isLast = revision.number === findStack(view, name)?.revisions.at(-1)?.number;
   return !(isLast && hasHeldChanges(view, name));
 }
@@ -162,20 +187,4 @@ function isChanged({ found, command }: WantedService): boolean {
 
 function formatConditions(spec: ServiceSpec): readonly string[] {
   return listReleaseConditions(spec).map(({ name, condition }) => `${name}=${condition}`);
-}
-
-function buildHoldStep({ id, version }: Service): CommandOf<"hold-service"> {
-  return { kind: "hold-service", serviceId: id, version };
-}
-
-/** True if the two cannot run side by side, as when a service was renamed. */
-function sharesPortOrVolume({ ports, spec }: Service, other: ServiceSpec): boolean {
-  const listVolumes = ({ task }: ServiceSpec): readonly string[] =>
-    (task.process.mounts ?? []).flatMap(({ kind, source }) =>
-      kind === "volume" && source !== "" ? [source] : [],
-    );
-  return (
-    ports.some((port) => other.ports.some((row) => row.publishedPort === port.publishedPort)) ||
-    listVolumes(spec).some((name) => listVolumes(other).includes(name))
-  );
 }

@@ -1,5 +1,7 @@
 /** Plans a stack's services: creates, updates and removes them to match the Compose file. */
 
+import { findRetry, listReturningServices } from "./plan-outcome.ts";
+import { nextForceUpdate } from "@skein/common/api/force-update";
 import {
   type ApiError,
   apiError,
@@ -52,7 +54,7 @@ import {
 export interface StackServicePlan extends StackPlanPart {
   readonly warnings: readonly string[];
   readonly newPorts: readonly number[];
-  /** The services whose current spec stays in force, at least while their change is held. */
+  /** The services whose current spec stays in force for now, or comes back if the release fails. */
   readonly unchanged: readonly Service[];
 }
 
@@ -90,11 +92,17 @@ export function planStackServices(
   const kept = new Set(wanted.map(({ command }) => command.spec.name));
   const obsolete = context.view.services.list().filter((service) => {
     const isOurs = belongsToStack(request.name, service.spec.labels) && service.removed !== true;
-    return isOurs && !kept.has(service.spec.name);
+    return (
+      isOurs && !kept.has(service.spec.name) && request.only?.includes(service.spec.name) !== false
+    );
   });
   const release = new ReleasePlanner(context.view, request, wanted);
   const writes = wanted.map((row) => ({ ...row, steps: release.planWrite(row) }));
-  const removals = obsolete.map((found) => ({ found, steps: release.planRemoval(found) }));
+  const mayReturn = listReturningServices(context.view, request, services).length > 0;
+  const removals = obsolete.map((found) => ({
+    found,
+    steps: release.planRemoval(found, mayReturn),
+  }));
   // Removals go first, so that a port can move from a removed service to another.
   const all = [...removals, ...writes];
   return ok({
@@ -119,7 +127,7 @@ export function planStackServices(
     ],
     newPorts: wanted.flatMap(({ newPorts }) => newPorts),
     unchanged: all.flatMap(({ found, steps }) =>
-      steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
+      mayReturn || steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
     ),
   });
 }
@@ -192,7 +200,9 @@ function planService(
   if (!belongsToStack(request.name, found.spec.labels)) return notOwned(request, found);
   if (isJob(found.spec.mode) !== isComposeJob(service)) return modeChanged(found);
   // A file has no key for `ForceUpdate`. Resetting it would replace the tasks (K1).
-  const ForceUpdate = forceUpdateToEngine(found.spec.task);
+  const forced = forceUpdateToEngine(found.spec.task);
+  const isReplaced = findRetry(context.view, found) === "replace";
+  const ForceUpdate = isReplaced ? nextForceUpdate(forced) : forced;
   const TaskTemplate = { ...Object(body["TaskTemplate"]), ForceUpdate };
   const update = { version: found.version, rollback: undefined, ...defaults, names: specNames };
   const { revisions = [] } = findStack(context.view, request.name) ?? {};

@@ -38,6 +38,8 @@ export interface StackRequest {
   readonly contents: StackContents | undefined;
   /** In a rollback, the revision whose files are used. */
   readonly revision?: StackRow["revisions"][number];
+  /** In a rollback after an automatic return: the only services that may change. */
+  readonly only?: readonly string[];
   readonly note: string;
   /** Also removes the protections that were added outside the file. */
   readonly replacesLabels?: boolean;

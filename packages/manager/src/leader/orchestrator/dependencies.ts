@@ -9,6 +9,7 @@
  *       and not a service whose own change is still held.
  *   D2. A dependency that is rolled back while a change waits for it does not release the change.
  */
+import { mayReturn, STACK_LABEL } from "@skein/common/model/stack";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
@@ -55,12 +56,19 @@ export function releaseHeldChanges({ view, now }: ControllerContext): Controller
   for (const service of view.services.list()) {
     const { id: serviceId, held, removed } = service;
     if (held === undefined || held.rejection !== undefined || removed === true) continue;
+    if (held.spec === undefined && isKeptForReturn(view, service)) continue;
     if (listUnmetDependencies(view, held).length > 0) continue;
     const tasks = listBlockingJobTasks(view, service, { isRemoval: held.spec === undefined, now });
     if (tasks.length > 0) awaited = awaited.concat(tasks);
     else commands.push({ kind: "release-service", serviceId, index: held.index });
   }
   return { commands, ...findNextNodeDeadline(view, awaited) };
+}
+
+/** The old version may need a service that the file lacks, for as long as it can come back. */
+function isKeptForReturn(view: ClusterView, { spec, job }: Service): boolean {
+  const stack = view.stacks.list().find(({ name }) => name === spec.labels[STACK_LABEL]);
+  return job === undefined && stack !== undefined && mayReturn(stack);
 }
 
 export function listUnmetDependencies(

@@ -17,6 +17,12 @@ export const UPDATE_DEFAULTS: UpdateConfig = {
   order: "stop-first",
 };
 
+/** Swarm's default for a rollback would stop the tasks of a start-first service first. */
+function getReturnConfig({ spec, specIndex, returnIndex }: Service): UpdateConfig | undefined {
+  if (returnIndex !== specIndex || spec.update === undefined) return undefined;
+  return { ...UPDATE_DEFAULTS, order: spec.update.order };
+}
+
 export function isRollback({ updateStatus }: Service): boolean {
   return updateStatus?.state.startsWith("rollback") === true;
 }
@@ -27,7 +33,7 @@ export function isUpdateRunning({ updateStatus }: Service): boolean {
 
 /** A service that is updated blue-green is also rolled back blue-green. */
 export function getUpdateConfig(service: Service): UpdateConfig {
-  const { update, rollback } = service.spec;
+  const { update, rollback = getReturnConfig(service) } = service.spec;
   const config = (isRollback(service) ? rollback : update) ?? UPDATE_DEFAULTS;
   if (isBlueGreen(service.spec)) return { ...config, order: "blue-green" };
   const order =

@@ -67,7 +67,7 @@ import {
   applyUpdateService,
 } from "./services.ts";
 import { applyFillSlots, applyReinstateTasks, applyRemoveSlots } from "./slots.ts";
-import { applyWriteStack } from "./stacks.ts";
+import { applyEndRelease, applyWriteStack } from "./stacks.ts";
 import {
   applyAllocateTasks,
   applyAssignTasks,
@@ -93,6 +93,7 @@ export const COMMAND_HANDLERS: CommandHandlers = {
   "create-service": applyCreateService,
   "delete-tasks": applyDeleteTasks,
   "describe-node": applySetNodeDescription,
+  "end-release": applyEndRelease,
   "end-root-rotation": applyEndRootRotation,
   "end-tasks": applyEndTasks,
   "explain-tasks": applySetPendingReasons,

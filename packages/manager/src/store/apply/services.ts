@@ -98,14 +98,17 @@ function rollBackTo(draft: StoreDraft, service: Service, { to, historyMax, run }
 function replaceSpec(
   draft: StoreDraft,
   service: Service,
-  { spec, historyMax, run, trialMs }: Update,
+  { spec, historyMax, run, trialMs, undoes }: Update,
 ) {
   if (spec.name !== service.spec.name) return renameNotSupported();
   if (spec.mode.kind !== service.spec.mode.kind) return modeChangeNotAllowed();
-  return changeServiceSpec(draft, service, {
+  const message = "rolled back with its stack's failed release";
+  const marked = undoes ? { ...service, returnIndex: draft.ctx.index } : service;
+  return changeServiceSpec(draft, marked, {
     spec,
     run,
     trialMs,
+    ...(undoes && { updateStatus: { ...rollbackStatus(draft), message, ...undoes } }),
     ...(historyMax === undefined ? {} : { historyMax }),
   });
 }

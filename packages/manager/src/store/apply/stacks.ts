@@ -1,6 +1,15 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
+import type { CommandOf } from "../command.ts";
+import { listWrittenSpecs } from "../command-version.ts";
+import type { ClusterView } from "../view.ts";
 import { FEATURES } from "@skein/common/model/features";
-import type { Stack, StackRevision } from "@skein/common/model/stack";
+import {
+  findRollbackTarget,
+  findStayReason,
+  mayReturn,
+  type Stack,
+  type StackRevision,
+} from "@skein/common/model/stack";
 import { listBundleUsers } from "../bundle-uses.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import { objectNameTaken, objectNotFound, versionConflict } from "../errors.ts";
@@ -10,13 +19,20 @@ import { STACK_REVISIONS_MAX } from "../limits.ts";
 export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) => {
   const { stackId, name, version, revision } = command;
   const found = draft.view.stacks.get(stackId);
+  const outcome = command.changes && ({ outcome: "deploying" } as const);
   if (version === 0) {
     const isTaken = draft.view.stacks.list().some((stack) => stack.name === name);
     if (found !== undefined || isTaken) return objectNameTaken("stack", name);
     if (command.isLabelOnly === true) return draft.accept(stackId);
     if (revision === undefined) return objectNameTaken("stack", name);
-    const revisions = [{ ...revision, number: 1, at: draft.ctx.wall }];
-    draft.stacks.put({ id: stackId, ...draft.newRowMeta(), name, revisions });
+    const revisions = [{ ...revision, number: 1, at: draft.ctx.wall, ...outcome }];
+    draft.stacks.put({
+      id: stackId,
+      ...draft.newRowMeta(),
+      name,
+      revisions,
+      ...startRelease(draft, command),
+    });
     return draft.accept(stackId);
   }
   if (found === undefined) return objectNotFound("stack", name);
@@ -27,14 +43,64 @@ export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) =
       ...revision,
       number: lastNumber(found.revisions) + 1,
       at: draft.ctx.wall,
+      ...outcome,
     };
-    const earlier = hasHeldChanges(draft.view, name)
-      ? abandonLast(found.revisions)
-      : found.revisions;
-    const revisions = trimRevisions([...earlier, next]);
-    draft.stacks.put({ ...found, revisions });
+    const revisions = trimRevisions([...supersedeLastRevision(draft.view, found), next]);
+    const { release: _superseded, ...stack } = found;
+    draft.stacks.put({ ...stack, revisions, ...startRelease(draft, command) });
   }
   if (draft.ctx.commandVersion >= FEATURES.mountSources) releaseBundles(draft, found);
+  return draft.accept(stackId);
+};
+
+function startRelease(
+  { view, ctx }: StoreDraft,
+  command: CommandOf<"write-stack">,
+): Pick<Stack, "release"> {
+  const written = new Map(listWrittenSpecs(command).map((spec) => [spec.name, spec]));
+  const changes = command.changes?.map(({ name, returns, index, ...given }) => {
+    const isInherited = index !== undefined;
+    const before = isInherited ? given.before : view.serviceByName(name)?.spec;
+    const spec = given.spec ?? written.get(name);
+    const specs = { ...(spec && { spec }), ...(before && { before }) };
+    return { name, returns, index: index ?? ctx.index, isInherited, ...specs };
+  });
+  return changes ? { release: { index: ctx.index, startedAt: ctx.time, changes } } : {};
+}
+
+/** A return adds a revision, as a rollback does, so the last revision is always in effect. */
+export const applyEndRelease: CommandHandler<"end-release"> = (draft, command) => {
+  const { stackId, failure } = command;
+  const found = draft.view.stacks.get(stackId);
+  const last = found?.revisions.at(-1);
+  if (!found?.release || !last || found.version !== command.version) return versionConflict();
+
+  const { release, ...stack } = found;
+  const { failure: _earlier, ...revision } = last;
+  const ended: StackRevision = failure
+    ? { ...revision, outcome: "failed", failure }
+    : { ...revision, outcome: "succeeded" };
+  const revisions = found.revisions.with(-1, ended);
+  const target = findRollbackTarget(revisions);
+  if (!target || !failure?.undo?.some(({ action }) => action !== "stayed")) {
+    draft.stacks.put({ ...(failure ? found : stack), revisions });
+    return draft.accept(stackId);
+  }
+
+  const returned: StackRevision = {
+    ...target,
+    number: last.number + 1,
+    at: draft.ctx.wall,
+    note: `returned to ${target.number}`,
+    outcome: "returned",
+  };
+  const changes = release.changes.filter(({ name }) => findStayReason(revisions, name));
+  draft.stacks.put({
+    ...found,
+    revisions: trimRevisions([...revisions, returned]),
+    release: { ...release, changes },
+  });
+  releaseBundles(draft, found);
   return draft.accept(stackId);
 };
 
@@ -49,14 +115,22 @@ function releaseBundles(draft: StoreDraft, before: Stack): void {
   }
 }
 
-function abandonLast(revisions: readonly StackRevision[]): readonly StackRevision[] {
-  return revisions.map((row) => (row === revisions.at(-1) ? { ...row, abandoned: true } : row));
+/** The stack's revisions as the next deployment leaves them. */
+export function supersedeLastRevision(view: ClusterView, stack: Stack): readonly StackRevision[] {
+  const last = stack.revisions.at(-1);
+  if (last === undefined || last.outcome === "succeeded") return stack.revisions;
+  const isAbandoned = hasHeldChanges(view, stack.name) || mayReturn(stack);
+  return stack.revisions.with(-1, {
+    ...last,
+    ...(isAbandoned && { abandoned: true }),
+    ...(last.outcome === "deploying" && { outcome: "superseded" }),
+  });
 }
 
 /** Drops the oldest revision, unless a rollback would then find none that went live. */
 function trimRevisions(all: readonly StackRevision[]): readonly StackRevision[] {
   const kept = all.slice(-STACK_REVISIONS_MAX);
-  const live = all.slice(0, -1).findLast(({ abandoned }) => abandoned !== true);
+  const live = findRollbackTarget(all);
   return live === undefined || kept.includes(live) ? kept : [live, ...kept.slice(1)];
 }
 

@@ -1,6 +1,6 @@
 /** Which named volumes a spec or a task mounts, and which services name a volume. */
 import type { Mount } from "@skein/common/model/mount";
-import type { Service, TaskSpec } from "@skein/common/model/service";
+import type { Service, ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { expandTemplate } from "@skein/common/model/template";
 import { validateVolumeName } from "@skein/common/model/volume-name";
@@ -78,4 +78,10 @@ function mayExpandTo(source: string, serviceName: string, name: string): boolean
   if (first < 0) return text === name;
   const ending = text.slice(text.lastIndexOf("}}") + 2);
   return name.startsWith(text.slice(0, first).trim()) && name.endsWith(ending.trim());
+}
+
+export function listCapturedSources({ task }: ServiceSpec): readonly string[] {
+  const hasOptions = (name: string) =>
+    task.process.mounts?.some(({ source, storage }) => source === name && storage !== undefined);
+  return listVolumeSources(task).filter((name) => !hasOptions(name));
 }

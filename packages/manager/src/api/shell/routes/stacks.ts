@@ -13,7 +13,12 @@ import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
 import { unsupportedCommandVersion } from "../../../store/errors.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
-import { planStackDeployment, planStackRemoval, type StackDeployment } from "../../stack/deploy.ts";
+import {
+  buildRollbackRequest,
+  planStackDeployment,
+  planStackRemoval,
+  type StackDeployment,
+} from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
 import { readPathRequest, requireFilledVolumes } from "../../stack/plan-paths.ts";
 import {
@@ -55,26 +60,7 @@ const stackDeploy = linearizable(async (backend, request) => {
 const stackRollback = linearizable(async (backend, request) => {
   const stack = findStack(backend.view, request.subject);
   if (stack === undefined) return orThrow(notFound(request.subject));
-  const what = `Cannot roll back stack ${stack.name}`;
-  const to = getParameter(request, "to");
-  const number = to === undefined ? undefined : Number(to);
-  const revision =
-    number === undefined
-      ? stack.revisions.slice(0, -1).findLast(({ abandoned }) => abandoned !== true)
-      : stack.revisions.find((row) => row.number === number);
-  if (revision === undefined) {
-    const available = stack.revisions.map((row) => row.number).join(", ");
-    const reason = to === undefined ? "there is no previous revision" : `no revision ${to}`;
-    return orThrow(badRequest(`${what}: ${reason} (available revisions: ${available})`));
-  }
-  const stackRequest: StackRequest = {
-    name: stack.name,
-    // The cast is safe: the stored text came from `JSON.stringify` of a tree.
-    compose: JSON.parse(revision.compose) as YamlTree,
-    contents: undefined,
-    revision,
-    note: `rolled back to ${revision.number}`,
-  };
+  const stackRequest = orThrow(buildRollbackRequest(stack, getParameter(request, "to")));
   return deploy(backend, request, { stackRequest, dry: false });
 });
 
@@ -193,13 +179,16 @@ function deploymentToJson(
   done: StackDeployment,
 ): DeployedStack {
   const revisions = findStack(backend.view, stackRequest.name)?.revisions ?? [];
+  const returned =
+    `stack ${stackRequest.name} has already returned to revision ${stackRequest.revision?.number}. ` +
+    "To go back further, use --to.";
   return {
     Name: stackRequest.name,
     Revision: revisions.at(-1)?.number ?? 0,
     Changed: done.command !== undefined,
     Changes: done.changes.map(changeToJson),
     Ignored: done.ignored.map(({ path, reason }) => ({ Path: path, Reason: reason })),
-    Warnings: done.warnings,
+    Warnings: stackRequest.only && !done.command ? [returned] : done.warnings,
     ...(done.fills.length > 0 && {
       Fills: done.fills.map((fill) => ({
         Volume: fill.volume,

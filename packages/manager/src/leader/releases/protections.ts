@@ -5,16 +5,18 @@
 
 import { findLabelRow, isLabelOn, readLabel } from "@skein/common/model/labels/read";
 import type { ProtectionLabel } from "@skein/common/model/labels/table";
-import { formatAddressedPort } from "@skein/common/model/port-address";
+import { formatAddressedPort, listOpenedPorts } from "@skein/common/model/port-address";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
-import { listCapturedSources } from "../../backups/mount-list.ts";
-import { isOptedOut } from "../../leader/volumes/sets/coverage.ts";
+import { isOptedOut } from "../volumes/sets/coverage.ts";
 import { listServiceBinds } from "../../store/volumes/binds.ts";
-import { hasNamedVolume, listWritableSources } from "../../store/volumes/mounts.ts";
+import {
+  hasNamedVolume,
+  listCapturedSources,
+  listWritableSources,
+} from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
-import { listOpenedPorts } from "./service-port-addresses.ts";
 
 /** Returns what no longer holds, if anything. */
 type FindEnd = (
