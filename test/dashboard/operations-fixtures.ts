@@ -96,7 +96,7 @@ const ANSWERS: NonNullable<DashboardFixture["answers"]> = {
     number,
     at: NOW - (4 - number) * DAY_MS,
     note: "",
-    abandoned: number === 2,
+    outcome: number === 2 ? "never went live" : "succeeded",
   })),
   versions: {
     versions: [

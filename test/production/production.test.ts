@@ -158,7 +158,9 @@ describe("running an app in production", function () {
     const [deploy, rollback] = readBlocks("Release a new version");
     materials.writeApp(site.app, 2, "ALTER TABLE odrers ADD note text");
     const before = await responsesDuring(async () => {
-      expect(await laptop(`! ${deploy}`)).to.include('relation "odrers" does not exist');
+      const failure = await laptop(`! ${deploy}`);
+      expect(failure).to.include('relation "odrers" does not exist');
+      expect(failure).to.include("Stack shop has returned to revision");
       await laptop(rollback);
     });
     expect(before).to.deep.equal(["200 version 1, 1 orders"]);

@@ -107,8 +107,7 @@ export interface StackRevision {
   readonly number: number;
   readonly at: number;
   readonly note: string;
-  /** It was replaced before it went live. */
-  readonly abandoned: boolean;
+  readonly outcome: string;
 }
 
 /** In cores or bytes. */

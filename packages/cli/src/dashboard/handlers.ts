@@ -17,6 +17,7 @@ import { applyUpdateFlags } from "../commands/service/service.ts";
 import { callApi, callRoute, unwrapResponse, updateSpec } from "../commands/shared/requests.ts";
 import { CommandError, orFail } from "../commands/shared/target.ts";
 import type { LauncherRequest } from "../local/control.ts";
+import { formatOutcome } from "../stack/outcome.ts";
 import { parseExperiment } from "./experiment-file.ts";
 import { DASHBOARD_READ_TIMEOUT_MS } from "./limits.ts";
 import { fetchNodeMetrics } from "./node-metrics.ts";
@@ -126,7 +127,7 @@ const HANDLERS: Handlers = {
       number: row.Number,
       at: Date.parse(row.At),
       note: row.Note,
-      abandoned: row.Abandoned === true,
+      outcome: formatOutcome(row),
     })).sort((a, b) => b.number - a.number);
   },
   rollbackStack: async ({ stack, revision }, { watch }) => {

@@ -50,6 +50,8 @@ export interface StackLoadOptions {
 export interface LoadedStack {
   /** The file's own `name`, or that of its directory. */
   readonly name: string;
+  /** The Compose files, for messages. Undefined for standard input. */
+  readonly fileNames?: string | undefined;
   readonly tree: YamlTree;
   readonly contents: readonly StackFileContent[];
   readonly around: StackEnvironment;
@@ -111,6 +113,7 @@ export function loadComposeTree(options: StackLoadOptions): Result<LoadedStack, 
   const own = isMap(tree) ? scalarText(tree["name"]) : undefined;
   return ok({
     name: own ?? basename(directory),
+    fileNames: files.includes("-") ? undefined : files.map((file) => basename(file)).join(", "),
     ...resolved.value,
     around: { variables, directory },
     pathKeys: new Map(

@@ -183,8 +183,9 @@ export function StackScreen({
             {
               title: "Note",
               style: "long",
-              cell: ({ note, abandoned }) => (abandoned ? "never went live" : note),
+              cell: ({ note }) => note,
             },
+            { title: "Outcome", cell: ({ outcome }) => outcome },
             { title: "Action", style: "numeric", cell: renderAction },
           ]}
         />

@@ -50,7 +50,10 @@ export function sharesNodeNetwork({ TaskTemplate }: FailedService["spec"]): bool
 }
 
 /** Returns `fix`, followed by the way to undo the change. */
-export function suggestRemedy(failed: FailedService, fix: string = suggestFix(failed)): string {
+export function suggestRemedy(
+  failed: FailedService,
+  fix: string = suggestFix(failed).text,
+): string {
   const { name, spec, cause: { task, update, isRetried } = {} } = failed;
   const retry = isRetried === true ? "The cluster keeps trying. " : "";
   const remove = `${retry}To remove the service, run: skein service rm ${name}`;
@@ -65,25 +68,42 @@ export function suggestRemedy(failed: FailedService, fix: string = suggestFix(fa
   return `${fix}\n${remove}`;
 }
 
-function suggestFix(failed: FailedService): string {
+interface Fix {
+  readonly text: string;
+  /** Replaces `text` for a stack's service, whose next deployment would undo a service command. */
+  readonly inFile?: string;
+}
+
+export function suggestFix(failed: FailedService): Fix {
   const { name, spec, failure, output, remedy, localCommand: skein, cause: { task } = {} } = failed;
-  if (remedy !== undefined) return `Run: ${remedy}`;
+  if (remedy !== undefined) return { text: `Run: ${remedy}` };
   const text = `${failure}\n${output.join("\n")}`;
   if (skein !== undefined && /Cannot find module '.*\/preload\/listen\.cjs'/.test(text)) {
-    return (
-      "Skein's files have moved since the cluster started. A restart keeps all services.\n" +
-      `Run: ${skein} down && ${skein} up --detach`
-    );
+    return {
+      text:
+        "Skein's files have moved since the cluster started. A restart keeps all services.\n" +
+        `Run: ${skein} down && ${skein} up --detach`,
+    };
   }
   if (isBindConflict(failed) && sharesNodeNetwork(spec)) {
-    return `The port is taken. Listen on $HOST, or run: skein service update --own-network ${name}`;
+    const cause = "The port is taken. Listen on $HOST";
+    return {
+      text: `${cause}, or run: skein service update --own-network ${name}`,
+      inFile: `${cause}, or add the label skein.network: own.`,
+    };
   }
   // A service's own user is a bare number. PostgreSQL, Python and OpenSSH look up its name.
   if (/could not look up effective user ID|uid not found: \d|No user exists for uid/.test(text)) {
-    return `The program needs a named user. Run: skein service update --user NAME ${name}`;
+    const cause = "The program needs a named user.";
+    return {
+      text: `${cause} Run: skein service update --user NAME ${name}`,
+      inFile: `${cause} Set user.`,
+    };
   }
   if (hasTaskErrorCode(task, "limits-unsupported")) {
-    return "Limits need cgroups. Remove the limits, or run Skein as root or with skein install.";
+    const fix =
+      "Limits need cgroups. Remove the limits, or run Skein as root or with skein install.";
+    return { text: fix, inFile: fix };
   }
-  return "Fix the service with skein run --update or skein service update.";
+  return { text: "Fix the service with skein run --update or skein service update." };
 }

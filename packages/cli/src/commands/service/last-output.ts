@@ -39,10 +39,7 @@ async function fetchLastOutput(api: ApiClient, service: string, timeoutMs: numbe
   let failure = "";
   const what = "read logs";
   try {
-    const ended = (await listTasks(api, [`service=${service}`], what))
-      .filter(({ Status }) => ["failed", "complete"].includes(Status.State))
-      .sort((a, b) => a.Status.Timestamp.localeCompare(b.Status.Timestamp));
-    const last = task ?? ended.at(-1)?.ID ?? (await findDeletedTask(api, service));
+    const last = task ?? (await findEndedTask(api, service, what));
     const query = {
       follow: "0",
       timestamps: "0",
@@ -59,6 +56,17 @@ async function fetchLastOutput(api: ApiClient, service: string, timeoutMs: numbe
   // Only the cause is of use here, without the preamble and the remedy around it.
   const cause = failure.replace(/^(Cannot read logs|.* following reasons): |\n.*/g, "");
   return { lines: lines.slice(-LINES), notice: cause && `The log could not be read: ${cause}` };
+}
+
+async function findEndedTask(
+  api: ApiClient,
+  service: string,
+  what: string,
+): Promise<string | undefined> {
+  const ended = (await listTasks(api, [`service=${service}`], what))
+    .filter(({ Status }) => ["failed", "complete"].includes(Status.State))
+    .sort((a, b) => a.Status.Timestamp.localeCompare(b.Status.Timestamp));
+  return ended.at(-1)?.ID ?? (await findDeletedTask(api, service));
 }
 
 /** With a task history of 1, an ended task is deleted as soon as it is replaced. */

@@ -39,6 +39,8 @@ export async function waitForServices(
     await pause(at);
     const { text } = await waitForService({
       ...getOptions(name),
+      // Several services may fail at once. The caller prints the output of one.
+      isFollowed: true,
       progress: {
         update: (line) => {
           if (at === printed && !done.signal.aborted) progress.update(line);

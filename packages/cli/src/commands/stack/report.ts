@@ -4,9 +4,9 @@ import type { DeployedStack, StackChanges } from "@skein/common/api/skein-respon
 import { STACK_LABEL } from "@skein/common/model/stack";
 import type { ApiClient } from "../../api/client.ts";
 import { plural } from "../../output/text.ts";
-import { adviseOnReadOnlyPaths, type PathPlan } from "../../stack/project-paths/plan.ts";
+import type { PathPlan } from "../../stack/project-paths/plan.ts";
 import { DETACH_OPTION, TIMEOUT_OPTION } from "../service/finish.ts";
-import { ConvergeError, withInterruptNotice } from "../service/wait.ts";
+import { withInterruptNotice } from "../service/wait.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute } from "../shared/requests.ts";
 import {
@@ -17,13 +17,13 @@ import {
   printJson,
   printNotice,
 } from "../shared/target.ts";
-import { waitForServices } from "./converge-all.ts";
-import { adviseOnStoppedRelease } from "./release-advice.ts";
+import { waitForRelease } from "./wait-release.ts";
 
 export type ReportFlags = GlobalFlags & {
   readonly plan?: boolean;
   readonly detach?: boolean;
   readonly timeout?: number;
+  readonly file?: string | undefined;
   /** The paths beside the file, if this command sent them. */
   readonly paths?: PathPlan["paths"] | undefined;
 };
@@ -36,34 +36,16 @@ export function addWaitFlags(command: SkeinCommand): SkeinCommand {
 export async function reportAndWait(
   api: ApiClient,
   stack: string,
-  response: StackChanges & Pick<DeployedStack, "SpecDigests" | "Warnings">,
+  response: DeployedStack,
   flags: ReportFlags,
 ): Promise<void> {
   response.Warnings.forEach(printNotice);
   if (flags.json === true) printJson(response);
   else printChanges(response);
   if (flags.plan === true || flags.detach === true) return;
-  // A removal can be held too. A manager of an earlier release does not report for how long.
-  const names = response.Changes.filter(({ Kind }) => Kind === "service")
-    .filter(({ Action }) => Action !== "remove" || response.SpecDigests !== undefined)
-    .map(({ Name }) => Name);
-  const options = {
-    quiet: flags.json === true,
-    timeoutMs: flags.timeout,
-    digests: response.SpecDigests,
-  };
-  try {
-    await withInterruptNotice(() => waitForServices(api, names, options));
-  } catch (error) {
-    if (!(error instanceof ConvergeError)) throw error;
-    const services = await fetchStackServices(api, stack, `watch stack ${stack}`).catch(() => []);
-    const { name, output } = error.failed;
-    const advice = adviseOnStoppedRelease(stack, name, services);
-    const others = names.length === 1 ? "" : "\nThe rollouts of the stack's other services go on.";
-    const message = advice ? `${error.reason}\n${advice}` : `${error.message}${others}`;
-    const paths = adviseOnReadOnlyPaths(flags.paths ?? [], name.slice(stack.length + 1), output);
-    throw new CommandError(`${message}${paths}`);
-  }
+  const { json, timeout: timeoutMs, paths = [], file = "the Compose file" } = flags;
+  const wait = { api, stack, response, quiet: json === true, timeoutMs, paths, file };
+  await withInterruptNotice(() => waitForRelease(wait));
 }
 
 const SIGNS: Readonly<Record<string, string>> = { create: "+", update: "~", remove: "-" };

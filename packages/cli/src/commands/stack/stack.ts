@@ -1,4 +1,5 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
+
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
 import { mapAt } from "@skein/common/compose/tree";
@@ -13,6 +14,7 @@ import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/
 import { diffLines } from "../../stack/diff.ts";
 import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
 import { type LoadedStack, loadStack, type StackLoadOptions } from "../../stack/load.ts";
+import { formatOutcome } from "../../stack/outcome.ts";
 import type { ResolvedStack } from "../../stack/resolve.ts";
 import { buildImage } from "../image/build-image.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
@@ -162,7 +164,7 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
   addWaitFlags(stack.subcommand("rollback <stack>", "Roll back a stack to an earlier revision"))
     .option(
       "--to <revision>",
-      "Revision from skein stack history (default: the previous one that went live)",
+      "Revision from skein stack history (default: the last good one before this)",
       parseCountFlag,
     )
     .option(...REPLACE_LABELS_OPTION)
@@ -221,7 +223,24 @@ function lines(all: readonly string[]): string {
   return all.length === 1 ? ` ${only}` : all.map((line) => `\n  ${line}`).join("");
 }
 
+/** A script that rolls back after every error would undo the release before a refused one. */
 async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
+  const attempt = { mayBeAccepted: false };
+  try {
+    await sendAndWait(given, flags, attempt);
+  } catch (error) {
+    if (!(error instanceof CommandError) || attempt.mayBeAccepted || flags.plan) throw error;
+    throw new CommandError(
+      `${error.message}\nNothing was deployed, so there is nothing to roll back.`,
+    );
+  }
+}
+
+async function sendAndWait(
+  given: string | undefined,
+  flags: DeployFlags,
+  attempt: { mayBeAccepted: boolean },
+): Promise<void> {
   const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
   const name = given ?? loaded.name;
   const what = `deploy stack ${name}`;
@@ -254,6 +273,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     };
     const options = { id: name, query, headers, body };
     const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);
+    attempt.mayBeAccepted ||= !isDry && (result.ok || !isRefusal(result.error));
     if (result.ok) return result.value;
     throw toCommandError(withLineNumbers(result.error, loaded), what);
   };
@@ -262,7 +282,16 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
   for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))
     printNotice(line);
-  await reportAndWait(api, name, response, { ...flags, paths: paths?.plan.paths });
+  await reportAndWait(api, name, response, {
+    ...flags,
+    paths: paths?.plan.paths,
+    file: loaded.fileNames,
+  });
+}
+
+/** After a lost connection or a lost leader, the change may still have been written. */
+function isRefusal({ status, code }: ApiCallError): boolean {
+  return (status >= 400 && status < 500) || status === 501 || code === "version-conflict";
 }
 
 /** Adds file and line to the cluster's error, which names only a service and a key. */
@@ -320,9 +349,10 @@ async function history(name: string, flags: GlobalFlags): Promise<void> {
     .map((revision) => [
       String(revision.Number),
       `${formatAge(Date.now() - Date.parse(revision.At))} ago`,
-      revision.Abandoned === true ? `${revision.Note} (never went live)` : revision.Note,
+      revision.Note,
+      formatOutcome(revision),
     ]);
-  printTable(["REVISION", "WHEN", "NOTE"], rows);
+  printTable(["REVISION", "WHEN", "NOTE", "OUTCOME"], rows);
 }
 
 async function diff(

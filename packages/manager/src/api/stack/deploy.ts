@@ -9,7 +9,6 @@
  *   K5. A protection that was added outside the file stays, unless the request replaces labels.
  */
 
-import { listReturningServices, planReleaseChanges } from "./plan-outcome.ts";
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { readComposeStack } from "@skein/common/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
@@ -27,6 +26,7 @@ import { getStackFileStore } from "./file-store.ts";
 import { planStackFiles } from "./plan-files.ts";
 import { withKeptImage } from "./plan-images.ts";
 import { planStackNetworks, planUnusedNetworks } from "./plan-networks.ts";
+import { listReturningServices, planReleaseChanges } from "./plan-outcome.ts";
 import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
 import { resolveSecretLabels } from "./plan-secret-labels.ts";
 import { planStackServices } from "./plan-services.ts";
@@ -84,6 +84,10 @@ export function planStackDeployment(
   ];
   const { newPorts } = services.value;
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
+  if (request.only !== undefined && steps.length === 0) {
+    const number = request.revision?.number;
+    warnings.push(`the stack has already returned to revision ${number}; --to goes back further`);
+  }
   const revision = {
     note: request.note,
     compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose), kept)),
@@ -160,7 +164,8 @@ function buildCommand({
 }: CommandInput): CommandOf<"write-stack"> | undefined {
   const found = findStack(context.view, request.name);
   const last = found?.revisions.at(-1);
-  if (steps.length === 0 && last?.compose === revision.compose && !last.failure) return undefined;
+  const hasFailed = findLastFailure(found?.revisions ?? []) !== undefined;
+  if (steps.length === 0 && last?.compose === revision.compose && !hasFailed) return undefined;
   return {
     kind: "write-stack",
     stackId: found?.id ?? stackId(context.newId()),

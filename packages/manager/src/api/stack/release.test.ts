@@ -1,94 +1,19 @@
 /** Deployments of a stack with a migration, on the planner, the store and all controllers. */
-import { must } from "@skein/common/assert";
-import type { YamlTree } from "@skein/common/compose/tree";
-import type { StackRevision } from "@skein/common/model/stack";
-import type { Task } from "@skein/common/model/task";
-import { fail } from "@skein/common/result";
+import { type NodeId, sessionId } from "@skein/common/ids";
+import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { ONE_OFF_KEEP_MS } from "../../leader/orchestrator/one-off.ts";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
-import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { adaptDirectUpdate, describeHeldChange } from "../held-changes.ts";
 import { describeJob } from "../status/job-summary.ts";
-import { findServiceProblems } from "../status/service-problems.ts";
-import { planStackDeployment, type StackDeployment } from "./deploy.ts";
+import { AFTER_MIGRATION, program, type Services, SmallStack, shop } from "./small-stack.test.ts";
 
-type Services = Readonly<Record<string, object>>;
-
-const AFTER_MIGRATION = { migrate: { condition: "service_completed_successfully" } };
-
-function program(release: number, more: object = {}): object {
-  return { image: "host", command: ["run", `v${release}`], ...more };
-}
-
-function shop(release: number, web: object = {}, condition = "none"): Services {
-  return {
-    migrate: program(release, {
-      deploy: { mode: "replicated-job", restart_policy: { condition } },
-    }),
-    web: program(release, { depends_on: AFTER_MIGRATION, ...web }),
-  };
-}
-
-class Stack extends SmallCluster {
-  constructor(historyLimit = 5, version = COMMAND_VERSION) {
-    super(historyLimit, version);
-    this.apply({ kind: "raise-version", version });
-    this.join("w1");
-  }
-
-  deploy(services: Services, more: object = {}): StackDeployment {
-    return this.#write({ services, ...more } as YamlTree);
-  }
-  rollBack(number: number): StackDeployment {
-    const revision = must(
-      this.revisions.find((row) => row.number === number),
-      "revision",
-    );
-    return this.#write(JSON.parse(revision.compose), revision);
-  }
-  #write(compose: YamlTree, revision?: StackRevision): StackDeployment {
-    const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
-    const plan = planStackDeployment(
-      { name: "s", compose, contents: undefined, note: "", ...(revision && { revision }) },
-      { view: this.view, newId: this.newId, secrets, defaultDirectory: "/" },
-    );
-    if (!plan.ok) throw new Error(plan.error.message);
-    if (plan.value.command !== undefined) this.apply(plan.value.command);
-    this.converge();
-    return plan.value;
-  }
-
-  get revisions(): readonly StackRevision[] {
-    return this.view.stacks.list()[0]?.revisions ?? [];
-  }
-  named(key: string) {
-    return must(this.view.serviceByName(`s_${key}`), key);
-  }
-  running(key: string): readonly Task[] {
-    return this.view
-      .tasksOfService(this.named(key).id)
-      .filter(({ status }) => status.state === "running");
-  }
-  versions(key: string): string {
-    return this.running(key)
-      .map(({ spec }) => spec.process.args.at(-1))
-      .join();
-  }
-  end(key: string, state: "complete" | "failed"): void {
-    const error = state === "failed" ? { error: "exit 1" } : {};
-    this.report(must(this.running(key)[0], `task of ${key}`).id, { state, ...error });
-    this.converge();
-  }
-  wait(): void {
-    this.advance(60_000);
-    this.converge();
-  }
-  problems(): readonly string[] {
-    return this.view.services
-      .list()
-      .flatMap((service) => findServiceProblems(this.view, service, this.now))
-      .map(({ problem }) => problem);
+/** A local cluster, which leaves a failed release in place. */
+class Stack extends SmallStack {
+  override join(name: string): NodeId {
+    const nodeId = super.join(name);
+    const description = { ...this.node(name).description, namespaces: [LOCAL_FILES_CAPABILITY] };
+    this.apply({ kind: "describe-node", nodeId, session: sessionId(`${name}-s1`), description });
+    return nodeId;
   }
 }
 

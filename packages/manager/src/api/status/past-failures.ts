@@ -23,6 +23,8 @@ export function findPastFailures(
 function findRollback(view: ClusterView, service: Service): readonly ClusterProblem[] {
   const { state, failedTask, reason } = service.updateStatus ?? {};
   if (state !== "rollback_completed" || failedTask === undefined) return [];
+  // The stack reports its own return.
+  if (service.returnIndex === service.specIndex) return [];
   const { name } = service.spec;
   const error = reason ?? view.tasks.get(failedTask)?.status.error;
   return [

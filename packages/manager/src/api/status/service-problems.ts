@@ -36,6 +36,7 @@ import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
+import { adaptRemedy } from "./release-problems.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 
 type Advice = Omit<ClusterProblem, "object" | "kind" | "subject" | "severity">;
@@ -69,6 +70,7 @@ export function findServiceProblems(
     ...classifyProblem(service.job !== undefined && FAILURES.has(kind) ? "job-failed" : kind, name),
     object: `service ${name}`,
     ...advice,
+    remedy: adaptRemedy(view, service, advice.remedy),
   }));
 }
 

@@ -84,7 +84,7 @@ function undoWrite(context: ReturnContext, change: ReleaseChange, service: Servi
     return { action: hasRun ? "ran" : idle, steps: before ? [restore] : [removal, restore] };
   }
 
-  const obstacle = findObstacle(context, change, service);
+  const obstacle = findObstacle(context, change, service) ?? findDependent(context, change);
   if (obstacle !== undefined) return stay(obstacle, planPause(service, failure));
   if (before === undefined) {
     return { action: "removed", steps: [{ kind: "remove-service", serviceId: service.id }] };
@@ -115,17 +115,28 @@ function findObstacle(
   );
 }
 
+/** A new version that stays may need the services that came with it. */
+function findDependent(context: ReturnContext, change: ReleaseChange): string | undefined {
+  const { stack, failure } = context;
+  if (change.before !== undefined || change.name === failure.service) return undefined;
+  const kept = stack.release?.changes.find((other) => other.before && isStaying(context, other));
+  return kept && `the new version of ${kept.name} may need it`;
+}
+
+function isStaying(context: ReturnContext, change: ReleaseChange): boolean {
+  const service = findChangedService(context.view, context.stack, change);
+  return service !== undefined && undoWrite(context, change, service).action === "stayed";
+}
+
 function undoRemoval(context: ReturnContext, change: ReleaseChange): Undo {
   const { view, stack, newId } = context;
   const { before } = change;
   if (before === undefined) return { action: "removed", steps: [] };
   if (change.spec !== undefined) return stay("it was removed by hand during the release");
 
-  const successors = stack.release?.changes.filter((other) => isReplacedBy(change, other)) ?? [];
-  const kept = successors.find((other) => {
-    const service = findChangedService(view, stack, other);
-    return service && undoWrite(context, other, service).action === "stayed";
-  });
+  const kept = stack.release?.changes.find(
+    (other) => isReplacedBy(change, other) && isStaying(context, other),
+  );
   const obstacle = kept
     ? `${kept.name} has its port or volume`
     : explainUnsafeSpec(view, stack, undefined, before);

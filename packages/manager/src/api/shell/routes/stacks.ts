@@ -179,16 +179,13 @@ function deploymentToJson(
   done: StackDeployment,
 ): DeployedStack {
   const revisions = findStack(backend.view, stackRequest.name)?.revisions ?? [];
-  const returned =
-    `stack ${stackRequest.name} has already returned to revision ${stackRequest.revision?.number}. ` +
-    "To go back further, use --to.";
   return {
     Name: stackRequest.name,
     Revision: revisions.at(-1)?.number ?? 0,
     Changed: done.command !== undefined,
     Changes: done.changes.map(changeToJson),
     Ignored: done.ignored.map(({ path, reason }) => ({ Path: path, Reason: reason })),
-    Warnings: stackRequest.only && !done.command ? [returned] : done.warnings,
+    Warnings: done.warnings,
     ...(done.fills.length > 0 && {
       Fills: done.fills.map((fill) => ({
         Volume: fill.volume,

@@ -1,0 +1,91 @@
+/** A test fixture: the stack `s`, on the planner, the store and all controllers. */
+import { must } from "@skein/common/assert";
+import type { YamlTree } from "@skein/common/compose/tree";
+import type { StackRevision } from "@skein/common/model/stack";
+import type { Task } from "@skein/common/model/task";
+import { fail } from "@skein/common/result";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { COMMAND_VERSION } from "../../store/command-version.ts";
+import { findServiceProblems } from "../status/service-problems.ts";
+import { buildRollbackRequest, planStackDeployment, type StackDeployment } from "./deploy.ts";
+import type { StackRequest } from "./types.ts";
+
+export type Services = Readonly<Record<string, object>>;
+
+export const AFTER_MIGRATION = { migrate: { condition: "service_completed_successfully" } };
+
+export function program(release: number, more: object = {}): object {
+  return { image: "host", command: ["run", `v${release}`], ...more };
+}
+
+export function shop(release: number, web: object = {}, condition = "none"): Services {
+  return {
+    migrate: program(release, {
+      deploy: { mode: "replicated-job", restart_policy: { condition } },
+    }),
+    web: program(release, { depends_on: AFTER_MIGRATION, ...web }),
+  };
+}
+
+export class SmallStack extends SmallCluster {
+  constructor(historyLimit = 5, version = COMMAND_VERSION) {
+    super(historyLimit, version);
+    this.apply({ kind: "raise-version", version });
+    this.join("w1");
+  }
+
+  deploy(services: Services, more: object = {}): StackDeployment {
+    const compose = { services, ...more } as YamlTree;
+    return this.#write({ name: "s", compose, contents: undefined, note: "" });
+  }
+  rollBack(to?: number): StackDeployment {
+    const request = buildRollbackRequest(must(this.view.stacks.list()[0], "stack"), to?.toString());
+    if (!request.ok) throw new Error(request.error.message);
+    return this.#write(request.value);
+  }
+  #write(request: StackRequest): StackDeployment {
+    const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
+    const plan = planStackDeployment(request, {
+      view: this.view,
+      newId: this.newId,
+      secrets,
+      defaultDirectory: "/",
+    });
+    if (!plan.ok) throw new Error(plan.error.message);
+    if (plan.value.command !== undefined) this.apply(plan.value.command);
+    this.converge();
+    return plan.value;
+  }
+
+  get revisions(): readonly StackRevision[] {
+    return this.view.stacks.list()[0]?.revisions ?? [];
+  }
+  named(key: string) {
+    return must(this.view.serviceByName(`s_${key}`), key);
+  }
+  running(key: string): readonly Task[] {
+    return this.view
+      .tasksOfService(this.named(key).id)
+      .filter(({ status }) => status.state === "running");
+  }
+  versions(key: string): string {
+    return this.running(key)
+      .map(({ spec }) => spec.process.args.at(-1))
+      .join();
+  }
+  end(key: string, state: "complete" | "failed"): void {
+    const error = state === "failed" ? { error: "exit 1" } : {};
+    this.report(must(this.running(key)[0], `task of ${key}`).id, { state, ...error });
+    this.converge();
+  }
+  wait(): void {
+    this.advance(60_000);
+    this.converge();
+  }
+  problems(): readonly string[] {
+    return this.view.services
+      .list()
+      .flatMap((service) => findServiceProblems(this.view, service, this.now))
+      .map(({ problem }) => problem);
+  }
+}
