@@ -12,7 +12,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ApiService, ApiTask } from "@skein/common/api/objects";
+import type { ApiTask } from "@skein/common/api/objects";
 import { must } from "@skein/common/assert";
 import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/program-package";
 import { findHostTool } from "@skein/common/system/process/host-tool";
@@ -196,12 +196,7 @@ describe("Compose files with Debian's programs, on three servers", function () {
       edit("compose.yml", "--workers 2", "--workers 1");
       const results = await visitDuring(slowRequests, async () => {
         expect(await deploy(1)).to.match(/exit\D{1,12}3\b/);
-        await poll("the update is paused", async () => {
-          const service = await manager.get<ApiService>("/services/django_web");
-          return service.UpdateStatus?.State === "paused";
-        });
-        // The message in the API is Docker's, which has no reason.
-        expect(await skein("explain django_web")).to.match(/update paused.*exit\D{1,12}3\b/);
+        expect(await skein("stack history django")).to.match(/returned\n.* failed \(django_web\)/);
         await skein("stack rollback django");
       });
       expect(results).to.deep.equal(["200 release 2"]);

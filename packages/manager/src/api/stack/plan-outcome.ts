@@ -1,5 +1,5 @@
 /** What a deployment tells the leader about its release, and what follows an earlier failure. */
-import { listWrittenSpecs } from "../../store/command-version.ts";
+
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
 import { hasFeature } from "@skein/common/model/features";
@@ -10,6 +10,7 @@ import { getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
 import { findSpecBefore, isEditedByHand } from "../../leader/releases/changes.ts";
 import { supersedeLastRevision } from "../../store/apply/stacks.ts";
 import type { CommandOf } from "../../store/command.ts";
+import { listWrittenSpecs } from "../../store/command-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isGuardedRelease } from "./plan-trial.ts";
 import { findStack, type StackPlanPart, type StackRequest } from "./types.ts";
@@ -17,14 +18,14 @@ import { findStack, type StackPlanPart, type StackRequest } from "./types.ts";
 /** The names of the services whose failure returns the stack. */
 export function listReturningServices(
   view: ClusterView,
-  { name, revision }: StackRequest,
+  { name, revision, forbidsReturn }: StackRequest,
   services: readonly StackService[],
 ): readonly string[] {
   const hasWorked = findStack(view, name)?.revisions.some(
     (row) => isGoodRevision(row) && row.outcome !== "superseded",
   );
   const isGuarded = services.some((service) => isGuardedRelease(view, service));
-  if (revision !== undefined || !hasWorked || !isGuarded) return [];
+  if (revision !== undefined || forbidsReturn || !hasWorked || !isGuarded) return [];
 
   const returning = services.filter(
     ({ deploy }) => (deploy.update?.["FailureAction"] ?? "rollback") === "rollback",

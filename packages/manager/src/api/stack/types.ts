@@ -41,6 +41,8 @@ export interface StackRequest {
   /** In a rollback after an automatic return: the only services that may change. */
   readonly only?: readonly string[];
   readonly note: string;
+  /** The client would take the old version, once it runs again, for its own success. */
+  readonly forbidsReturn?: boolean;
   /** Also removes the protections that were added outside the file. */
   readonly replacesLabels?: boolean;
   /** Absent if the client does not know what becomes of the paths beside a Compose file. */

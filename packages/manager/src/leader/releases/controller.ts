@@ -66,7 +66,10 @@ function superviseRelease(context: ControllerContext, stack: Stack): ControllerD
     return waitUntil(context, [...deadlines, ...times]);
   }
 
-  const { reason = "", taskId } = cause.rollout;
+  const { taskId, cause: code } = cause.rollout;
+  // The rollout's text says that the update is paused, which a return ends.
+  const own = code === "update-paused" && cause.service.updateStatus?.reason;
+  const reason = own ? `its new version failed: ${own}` : (cause.rollout.reason ?? "");
   const failure = {
     service: cause.change.name,
     reason: reason.slice(0, SHORT_TEXT_MAX),

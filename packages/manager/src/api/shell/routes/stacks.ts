@@ -54,7 +54,9 @@ const stackDeploy = linearizable(async (backend, request) => {
   const read = orThrow(readDeployment(request.subject, body));
   const isAware = orThrow(parseBoolParameter("paths", getParameter(request, "paths")));
   const paths = orThrow(readPathRequest(Reflect.get(Object(body), "Paths"), isAware));
-  return deploy(backend, request, { stackRequest: { ...read, ...paths }, dry });
+  // The released clients that know paths are also those that compare `SpecDigests`.
+  const stackRequest = { ...read, ...paths, forbidsReturn: !isAware };
+  return deploy(backend, request, { stackRequest, dry });
 });
 
 const stackRollback = linearizable(async (backend, request) => {
