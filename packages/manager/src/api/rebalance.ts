@@ -1,6 +1,6 @@
 /**
- * `skein rebalance`: moves tasks to nodes that joined or came back. It runs only on request. A move
- * is a start-first replacement: the old task serves until its successor does.
+ * `skein rebalance`: moves tasks to nodes that joined or came back. It runs only on request. The
+ * old task serves until its successor does, unless the two must not overlap.
  *
  * Invariants:
  *   R1. There are at most `movesMax` moves. Each narrows the gap between the service's fullest and
@@ -11,8 +11,8 @@ import type { RebalanceResponse } from "@skein/common/api/skein-responses";
 import { taskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import { type Task, taskName } from "@skein/common/model/task";
-import { addStoreTime, type StoreTime } from "@skein/common/time";
-import { buildFillSlotItem } from "../leader/orchestrator/fill-item.ts";
+import type { StoreTime } from "@skein/common/time";
+import { buildFillSlotItem, planMoveTimes } from "../leader/orchestrator/fill-item.ts";
 import {
   isServing,
   listActiveServices,
@@ -21,7 +21,6 @@ import {
 import type { NodeCandidate } from "../leader/scheduler/filter.ts";
 import { buildPipeline, passesFilters } from "../leader/scheduler/pipeline.ts";
 import { PlacementTracker } from "../leader/scheduler/placement-tracker.ts";
-import { DRAIN_OVERLAP_MS_MAX } from "../limits.ts";
 import type { CommandOf } from "../store/command.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -101,8 +100,8 @@ function planMoves(
     const from = nodeName(pair.from.info.node);
     const to = nodeName(pair.to.info.node);
     const reason = `rebalanced from ${from}`;
-    const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
-    const successor = { taskId: taskId(newId()), failures: 0, reason, servesUntil };
+    const times = planMoveTimes(view, now, state.task);
+    const successor = { taskId: taskId(newId()), failures: 0, reason, ...times };
     chosen.push({
       move: { task: taskName(state.task), service: service.spec.name, from, to },
       item: buildFillSlotItem(service, state.slot, successor),

@@ -2,6 +2,7 @@ import type { Checked } from "@skein/common/api/api-error";
 import { expect } from "chai";
 import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
 import { getUpdateConfig } from "../../leader/orchestrator/update-config.ts";
+import { planRebalance } from "../rebalance.ts";
 import { buildServiceCreate, buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { serviceToEngine } from "./service.ts";
 
@@ -67,6 +68,60 @@ const EXCLUSIVE: Readonly<Record<string, object>> = {
   "that order as a label": body({ Labels: { ...DOMAIN, "skein.update.order": "stop-first" } }),
   "no domain": body({ Labels: {} }),
 };
+
+describe("an update option without an order", () => {
+  const plain = (UpdateConfig?: object, Labels = {}) =>
+    body(
+      { Labels, Mode: { Replicated: { Replicas: 2 } }, ...(UpdateConfig && { UpdateConfig }) },
+      { Dir: "/" },
+    );
+  const OPTION = { FailureAction: "rollback" };
+  const STATED = { ...OPTION, Order: "stop-first" };
+
+  function running(sent: object): Web {
+    const web = new Web(sent);
+    web.join("w1");
+    web.converge();
+    web.join("w2");
+    return web;
+  }
+
+  const FAULTS: Record<string, (web: Web) => void> = {
+    "a failed check": (web) => {
+      for (const { id } of web.tasks("web")) web.report(id, { state: "running", unhealthy: true });
+    },
+    "a drain": (web) => web.setNode("w1", { availability: "drain" }),
+    "a broken constraint": (web) => {
+      const spec = web.inspect();
+      const Placement = { Constraints: ["node.hostname==w2"] };
+      web.update({ ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } });
+    },
+    "a rebalance": (web) => {
+      const context = { view: web.view, now: web.now, newId: () => "moved", movesMax: 1 };
+      for (const command of planRebalance(context).commands) web.apply(command);
+    },
+  };
+  for (const [name, fault] of Object.entries(FAULTS)) {
+    it(`stops no task first after ${name}, unlike a stated stop-first`, () => {
+      const labelled = plain(OPTION, { "skein.update.order": "stop-first" });
+      const stops = [plain(), plain(OPTION), plain(STATED), labelled].map((sent) => {
+        const web = running(sent);
+        fault(web);
+        web.settle();
+        return web.tasks("web").some(({ desired }) => desired === "shutdown");
+      });
+      expect(stops).to.deep.equal([false, false, true, true]);
+    });
+  }
+
+  it("restarts nothing if an earlier release has stored it as stop-first", () => {
+    const web = running(plain(STATED));
+    const tasks = web.tasks("web");
+    web.update(plain(OPTION)).converge();
+    expect(web.tasks("web")).to.deep.equal(tasks);
+    expect([web.orders(), web.inspect(true).UpdateConfig?.Order]).to.eql([STOP, "stop-first"]);
+  });
+});
 
 describe("the default update order", () => {
   it("is start-first for a new service with a domain", () => {

@@ -1,7 +1,8 @@
 /**
  * A new service with a domain updates start-first, unless it states an order or its tasks must not
- * overlap. The stored spec has that order, so no controller needs a special case. Its `engine` text
- * states none, which tells it from a service that had stop-first by Docker's default.
+ * overlap. The stored spec has that order, so no controller needs a special case. The `engine` text
+ * of any service states an update order only if the client did, because a stated stop-first also
+ * applies outside updates (orchestrator/overlap.ts).
  */
 import { decodeGoStruct } from "@skein/common/api/go-decode";
 import { formatGoJson } from "@skein/common/api/go-json";
@@ -23,22 +24,26 @@ export function withDefaultOrder(
   body: unknown,
   before?: ServiceSpec,
 ): ServiceSpec {
-  if (spec.domain === undefined || !canOverlap(spec)) return spec;
-  if (before !== undefined && !hasDefaultOrder(before)) return spec;
+  const startsFirst =
+    spec.domain !== undefined &&
+    canOverlap(spec) &&
+    (before === undefined || hasDefaultOrder(before));
+  if (!startsFirst && spec.update === undefined) return spec;
+
   // Reading the spec filled in stop-first, as Docker does. Only the body shows what was sent.
   const sent = decodeGoStruct(serviceSpecShape, body);
   if (!sent.ok || statesUpdateOrder(sent.value.value)) return spec;
   const engine = serviceSpecToEngine(spec, false);
   const { UpdateConfig: update, RollbackConfig: rollback } = engine;
-  const isRollbackStated = hasOrder(sent.value.value.RollbackConfig);
+  const rollsBackStartFirst = startsFirst && !hasOrder(sent.value.value.RollbackConfig);
   return {
     ...spec,
-    update: toStartFirst(spec.update),
-    ...(!isRollbackStated && { rollback: toStartFirst(spec.rollback) }),
+    ...(startsFirst && { update: toStartFirst(spec.update) }),
+    ...(rollsBackStartFirst && { rollback: toStartFirst(spec.rollback) }),
     engine: formatGoJson({
       ...engine,
       ...(update && { UpdateConfig: { ...update, Order: "" } }),
-      ...(rollback && !isRollbackStated && { RollbackConfig: { ...rollback, Order: "" } }),
+      ...(rollback && rollsBackStartFirst && { RollbackConfig: { ...rollback, Order: "" } }),
     }),
   };
 }

@@ -2,6 +2,7 @@ import { expect } from "chai";
 import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import { enforceConstraints } from "./enforce.ts";
 import { SmallCluster } from "./small-cluster.test.ts";
+import { UPDATE_DEFAULTS } from "./update-config.ts";
 
 function placed(): SmallCluster {
   const cluster = new SmallCluster();
@@ -46,6 +47,30 @@ describe("enforce", () => {
     cluster.advance(DRAIN_OVERLAP_MS_MAX);
     cluster.converge();
     expect(cluster.describe("web")[0]).to.equal("web.1 w1 shutdown wanted=shutdown");
+  });
+
+  it("keeps a stop-first task until its replacement has a node, and never runs both", () => {
+    const cluster = placed();
+    cluster.change("web", {
+      update: UPDATE_DEFAULTS,
+      task: { constraints: ["node.labels.zone==b"] },
+    });
+    cluster.converge();
+    cluster.advance(DRAIN_OVERLAP_MS_MAX - 1);
+    cluster.converge();
+    expect(cluster.describe("web")).to.deep.equal([
+      "web.1 w1 running",
+      "web.1 - pending wanted=ready",
+    ]);
+
+    cluster.join("w2", { labels: { zone: "b" } });
+    cluster.settle();
+    expect(cluster.describe("web")).to.deep.equal([
+      "web.1 w1 running wanted=shutdown",
+      "web.1 w2 assigned wanted=ready",
+    ]);
+    cluster.converge();
+    expect(cluster.describe("web")[1]).to.equal("web.1 w2 running");
   });
 
   it("returns to one task per slot when the constraints are corrected", () => {

@@ -2,10 +2,10 @@
  * The constraint enforcer. It moves a task off a node that no longer meets the task's constraints
  * (a label or role changed), is reserved for other tasks, or runs more replicas than now allowed.
  *
- * A serving task keeps serving until its replacement does, as on a drained node, so a typo in a
- * constraint stops nothing at once. Any other task is asked to stop, and the restart supervisor
- * then refills its slot. As in Swarm, paused and drained nodes are ignored: a paused node keeps its
- * tasks, and a drained node loses them anyway.
+ * A serving task keeps serving until its replacement does, so a typo in a constraint stops nothing
+ * at once. If the two must not overlap, it serves until its replacement has a node. Any other task
+ * is asked to stop, and the restart supervisor then refills its slot. As in Swarm, paused and
+ * drained nodes are ignored: a paused node keeps its tasks, and a drained node loses them anyway.
  */
 
 import { type NodeId, taskId } from "@skein/common/ids";
@@ -14,8 +14,6 @@ import type { Service } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import { addStoreTime } from "@skein/common/time";
-import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
@@ -28,11 +26,13 @@ import {
 import { findUnmetConstraint } from "../scheduler/constraint.ts";
 import { getPlacementSpec } from "../scheduler/pipeline.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
-import { buildFillSlotItem, buildShutdownItems } from "./fill-item.ts";
+import { buildFillSlotItem, buildShutdownItems, planMoveTimes } from "./fill-item.ts";
 import { isLeftToFinish } from "./job-policy.ts";
+import { mayOverlap } from "./overlap.ts";
 import { getRestartCondition } from "./restart-policy.ts";
 import { isServing, isTaskWanted, listSlotStates } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
+import { getUpdateConfig } from "./update-config.ts";
 
 const cache = createServiceCache();
 
@@ -46,7 +46,7 @@ function decideService(
   { view, now, newId }: ControllerContext,
   service: Service,
 ): readonly Command[] {
-  const ends: SetDesiredStateItem[] = [];
+  const ends = [...findInTheWay(view, service)];
   const fills: FillSlotItem[] = [];
   const { id: serviceId } = service;
   for (const item of findMisplacedTasks(view, service)) {
@@ -62,8 +62,8 @@ function decideService(
       task.iteration === undefined &&
       getRestartCondition(task) !== "none"
     ) {
-      const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
-      const successor = { taskId: taskId(newId()), failures: 0, reason: item.reason, servesUntil };
+      const times = planMoveTimes(view, now, task);
+      const successor = { taskId: taskId(newId()), failures: 0, reason: item.reason, ...times };
       fills.push(buildFillSlotItem(service, slot, successor));
     } else {
       ends.push(item);
@@ -73,6 +73,20 @@ function decideService(
     ...batchCommands(ends, (items) => ({ kind: "set-desired", items }) as const),
     ...batchCommands(fills, (items) => ({ kind: "fill-slots", serviceId, items }) as const),
   ];
+}
+
+/** Finds the moved tasks that must end before their replacements can start. */
+function findInTheWay(view: ClusterView, service: Service): readonly SetDesiredStateItem[] {
+  return listSlotStates(view, service).flatMap(({ slot, task, others }) => {
+    if (slot.servesUntil === undefined || task?.nodeId === undefined) return [];
+    // The slot may have gone on to an update in which the tasks do overlap.
+    const isHeld = task.desired === "ready" && slot.failures === 0;
+    if (!isHeld && getUpdateConfig(service).order !== "stop-first") return [];
+    return others()
+      .filter((other) => isTaskWanted(other) && other.fallback !== true)
+      .filter((other) => !mayOverlap(view, other, "move"))
+      .flatMap((other) => buildShutdownItems(other, `replaced by task ${task.id}`));
+  });
 }
 
 /** Returns a shutdown item for each task that must leave its node. */

@@ -3,11 +3,13 @@ import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
-import { STOP_REPORT_MS_MAX } from "../../limits.ts";
+import { DRAIN_OVERLAP_MS_MAX, STOP_REPORT_MS_MAX } from "../../limits.ts";
 import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { resolveDrainTimeoutMs } from "../../store/drain-timeout.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { mayOverlap } from "./overlap.ts";
 import { delaysSuccessor, isTaskWanted } from "./slot-state.ts";
 import { getUpdateConfig } from "./update-config.ts";
 
@@ -39,6 +41,25 @@ export function buildFillSlotItem(
   return { slot: number, generation, taskIndex, desired, ...successor };
 }
 
+/**
+ * A task that is moved keeps serving, within a deadline. If it must not overlap, its replacement is
+ * held, and enforce.ts stops the task once the replacement has a node.
+ */
+export function planMoveTimes(
+  view: ClusterView,
+  now: StoreTime,
+  task: Task,
+): Pick<ReplacementTask, "servesUntil" | "startAt"> {
+  const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
+  if (mayOverlap(view, task, "move")) return { servesUntil };
+  return { servesUntil, startAt: addStoreTime(servesUntil, getStopMs(view, task)) };
+}
+
+/** The longest time from asking a task to stop until the report of its end. */
+function getStopMs(view: ClusterView, task: Task): number {
+  return resolveDrainTimeoutMs(view, task) + resolveStopGraceMs(view, task) + STOP_REPORT_MS_MAX;
+}
+
 /** Returns no item if the task is gone or has already been asked to stop. */
 export function buildShutdownItems(
   task: Task | undefined,
@@ -61,10 +82,8 @@ export function waitForPredecessors(
 ): { readonly startAt?: StoreTime } {
   if (getUpdateConfig(service).order !== "stop-first") return {};
   const stopTimes = before.flatMap((task) =>
-    task !== undefined && delaysSuccessor(view, task)
-      ? [resolveDrainTimeoutMs(view, task) + resolveStopGraceMs(view, task)]
-      : [],
+    task !== undefined && delaysSuccessor(view, task) ? [getStopMs(view, task)] : [],
   );
   if (stopTimes.length === 0) return {};
-  return { startAt: addStoreTime(now, Math.max(...stopTimes) + STOP_REPORT_MS_MAX) };
+  return { startAt: addStoreTime(now, Math.max(...stopTimes)) };
 }

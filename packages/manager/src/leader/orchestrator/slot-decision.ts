@@ -3,16 +3,15 @@
  * supervisor acts on the decision. The update supervisor skips slots whose decision is `replace`.
  */
 
-import type { ServiceSpec } from "@skein/common/model/service";
-import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
-import { isTiedByBind, listOwnCopies } from "../../store/volumes/copies.ts";
+import { listOwnCopies } from "../../store/volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../store/volumes/policy.ts";
 import { findMovingSet } from "../volumes/sets/holds.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
+import { mayOverlap } from "./overlap.ts";
 import {
   getRestartCondition,
   hasExitedOnItsOwn,
@@ -95,21 +94,13 @@ function decideByNode(view: ClusterView, task: Task): SlotDecision | undefined {
   if (node.spec.availability !== "drain" || findMovingSet(view, task)) return undefined;
   const reason = `node ${name} is drained`;
   if (!restarts) return { kind: "stop", reason };
-  // A job's task must not overlap with its replacement, or the work would be done twice. Nor may a
-  // stop-first service, a singleton or a task tied to its volume: they could compete for a lock.
-  const spec = view.services.get(task.serviceId)?.spec;
-  const mayOverlap = task.iteration === undefined && spec !== undefined && canStartFirst(spec);
-  const startFirst =
-    mayOverlap && (isServing(task) || isUnhealthy(task)) && !isTiedByBind(view, task);
+  const startFirst = (isServing(task) || isUnhealthy(task)) && mayOverlap(view, task, "move");
   return { kind: "replace", reason, ...(startFirst ? { startFirst } : {}) };
 }
 
 function decideUnhealthy(view: ClusterView, task: Task): SlotDecision {
   const reason = task.status.error ?? "unhealthy";
-  const service = view.services.get(task.serviceId);
-  if (service === undefined || stopsWhenUnhealthy(view, service, task)) {
-    return { kind: "stop", reason };
-  }
+  if (stopsWhenUnhealthy(view, task)) return { kind: "stop", reason };
   return {
     kind: getRestartCondition(task) === "none" ? "stop" : "replace",
     reason,
@@ -124,10 +115,6 @@ export function getRejectedRetryTime(
 ): StoreTime | undefined {
   if (decision.kind !== "replace" || task?.status.state !== "rejected") return undefined;
   return decision.retry?.startAt;
-}
-
-function canStartFirst(spec: ServiceSpec): boolean {
-  return spec.update?.order !== "stop-first" && !isPinnedToVolumes(spec) && !isSingleton(spec.task);
 }
 
 /** Until when a task keeps its slot though its node is down; undefined if it does not wait. */

@@ -9,22 +9,18 @@
  *   O20. An unhealthy replica is stopped without a healthy replacement only if at least half of the
  *        replicas keep running.
  */
-import type { Service } from "@skein/common/model/service";
-import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { isFallbackTask } from "../../store/fallback.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { hasNamedVolume } from "../../store/volumes/mounts.ts";
+import { mayOverlap } from "./overlap.ts";
 import { isTaskLive, isTaskWanted, type SlotState } from "./slot-state.ts";
 
 /**
  * True if the task is stopped as soon as it is unhealthy, and then restarted by its restart policy.
  * These tasks either must not run twice, or have no sibling to show that the fault is elsewhere.
  */
-export function stopsWhenUnhealthy(view: ClusterView, service: Service, task: Task): boolean {
-  if (task.iteration !== undefined || isSingleton(task.spec)) return true;
-  if (hasNamedVolume(task.spec) || service.spec.update?.order === "stop-first") return true;
-  return view.slotsOfService(service.id).length <= 1;
+export function stopsWhenUnhealthy(view: ClusterView, task: Task): boolean {
+  return !mayOverlap(view, task, "unhealthy") || view.slotsOfService(task.serviceId).length <= 1;
 }
 
 /** How many more unhealthy tasks may get a replacement now (O19). */
