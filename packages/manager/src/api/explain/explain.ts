@@ -40,6 +40,7 @@ import { describeUpdateStatus, findServiceProblems } from "../status/service-pro
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
 import { describeTaskRecoveries } from "../volumes/set-status/recovery.ts";
+import { explainDefaults } from "./defaults.ts";
 import { explainHosts } from "./hosts.ts";
 import { explainNodeEligibility } from "./placement.ts";
 import {
@@ -243,6 +244,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
         states.map(({ task }) => task),
         context.wall,
       ),
+      ...explainDefaults(service),
     ],
     ...(waiting === undefined ? {} : { nodes: explainNodeEligibility(view, waiting, now) }),
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,
