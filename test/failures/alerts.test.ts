@@ -4,11 +4,13 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
 import { expect } from "chai";
 import { eventually, until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
 
 const LIMIT_MS = 60_000;
+const PORT = 18_087;
 const TOKEN = "token-in-the-url";
 
 interface Message {
@@ -80,7 +82,23 @@ describe("alerts", function alerts() {
     });
   });
 
-  it("does not repeat it under a new leader, and reports a lost majority", async () => {
+  it("reports a service whose requests fail", async () => {
+    const program = `require("http").createServer((_, response) => response.writeHead(500).end())
+      .listen(process.env.PORT, process.env.HOST)`;
+    const flags = ["--name", "shop", "--publish", `${PORT}:3000`];
+    await cluster().skein("service", "create", ...flags, "host", process.execPath, "-e", program);
+    const { address } = await cluster().leader();
+    await until(LIMIT_MS, "the alert", async () => {
+      await fetch(`http://${address}:${PORT}`, { method: "HEAD" }).catch(() => undefined);
+      await setTimeout(500);
+      return find("firing", "requests-failing", "shop")[0];
+    });
+    expect(await cluster().skein("explain", "shop")).to.contain("get a 5xx status or no response");
+    await cluster().skein("service", "rm", "shop");
+    await receives("resolved", "requests-failing", "shop");
+  });
+
+  it("does not repeat an alert under a new leader, and reports a lost majority", async () => {
     const sent = find("firing", "job-failed", "nightly").length;
     const first = (await cluster().leader()).name;
     await cluster().skein("kill", first);

@@ -55,6 +55,9 @@ export const PART_CHECK = "part";
 /** The `check` of a fault that says that tasks wait for a disk that is not mounted. */
 export const DISK_CHECK = "disk";
 
+/** With a service's name, the `check` of a fault that says that most of its requests fail. */
+export const REQUESTS_CHECK_PREFIX = "requests/";
+
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];
 

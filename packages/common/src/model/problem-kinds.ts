@@ -31,6 +31,7 @@ export const PROBLEM_SEVERITIES = {
   "limit-reached": "warning",
   "update-failed": "critical",
   "crash-loop": "critical",
+  "requests-failing": "critical",
   "job-failed": "critical",
   "task-failed": "critical",
   "task-rejected": "critical",

@@ -62,7 +62,7 @@ const RECENT_MS = 60_000;
 /** Managers report at least this often. After a longer silence, the title shows its length. */
 const SILENCE_MS = 5000;
 /** Kinds of problem that the program's own output explains. */
-const LOGGED_PROBLEMS = new Set(["crash-loop", "task-failed", "job-failed"]);
+const LOGGED_PROBLEMS = new Set(["crash-loop", "requests-failing", "task-failed", "job-failed"]);
 
 export function buildHeadline(view: HeadlineInput): DashboardHeadline {
   const { state, link, now, past } = view;

@@ -41,6 +41,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "limit-reached": "* has reached a limit",
   "update-failed": "The update of * failed",
   "crash-loop": "* is in a crash loop",
+  "requests-failing": "Most requests to * fail",
   "job-failed": "Job * failed",
   "task-failed": "A task of * failed",
   "task-rejected": "A task of * cannot start",

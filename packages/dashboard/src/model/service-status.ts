@@ -41,6 +41,7 @@ export function getServiceStatus(
   if (mode === "job") return getJobStatus(service);
   if (problem === "crash-loop") return { kind: "crash-loop", label: "crash loop", tone: "bad" };
   if (problem === "update-failed") return degraded("update failed");
+  if (problem === "requests-failing") return degraded("requests fail");
   const isUpdating = update?.state === "updating" || update?.state === "rollback_started";
   if (isUpdating && problem === undefined) {
     const label = update.state === "updating" ? "updating" : "rolling back";

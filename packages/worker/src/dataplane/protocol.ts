@@ -190,6 +190,8 @@ export interface FaultReport {
 
 export type MessageFromDataPlane =
   | FaultReport
+  /** All services whose requests mostly fail, at every change. */
+  | { readonly kind: "fault"; readonly name: "requests"; readonly services: readonly string[] }
   | { readonly kind: "ready" }
   | { readonly kind: "withdrawn" }
   | { readonly kind: "cut-applied" }

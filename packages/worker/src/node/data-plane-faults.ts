@@ -1,12 +1,20 @@
 /** What the data plane leaves unserved. It travels in the node's description. */
 import { PUBLISH_ADDRESSES_MAX } from "@skein/common/limits";
-import { LIMIT_CHECK, type MachineFault, PART_CHECK } from "@skein/common/model/machine-fault";
+import {
+  LIMIT_CHECK,
+  type MachineFault,
+  PART_CHECK,
+  REQUESTS_CHECK_PREFIX,
+} from "@skein/common/model/machine-fault";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { FaultReport, MessageFromDataPlane } from "../dataplane/protocol.ts";
 import { VIP_PORTS_MAX } from "../limits.ts";
 import { NODE_VIPS_MAX } from "../planes/loopback/node-addresses.ts";
 
 type FaultName = FaultReport["name"] | "start" | "network";
+
+/** Failing services that a node reports. It leaves room for the faults of the machine. */
+const FAILING_SERVICES_MAX = 8;
 
 const FREE_PORT = "If another program uses the port, stop it. The node keeps trying";
 
@@ -43,9 +51,14 @@ const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
 
 export class DataPlaneFaults {
   readonly #faults = new Map<FaultName, MachineFault>();
+  #failingServices: readonly string[] = [];
 
   record(message: MessageFromDataPlane): void {
-    if (message.kind === "fault") this.#set(message.name, message.isPresent, message.cause);
+    // A new data plane knows nothing of its predecessor's requests. An old one reports again.
+    if (message.kind === "ready") this.#failingServices = [];
+
+    if ("services" in message) this.#failingServices = message.services;
+    else if (message.kind === "fault") this.#set(message.name, message.isPresent, message.cause);
     else if (message.kind === "failed") this.#set("start", true, message.error);
     else if (message.kind === "ready") this.#set("start", false);
   }
@@ -53,7 +66,12 @@ export class DataPlaneFaults {
   /** `planeError` is why the plane has failed to configure the kernel, if it has. */
   list(planeError?: string): readonly MachineFault[] {
     this.#set("network", planeError !== undefined, planeError?.split("\n")[0]);
-    return [...this.#faults.values()];
+    const failing = this.#failingServices.slice(0, FAILING_SERVICES_MAX).map((service) => ({
+      check: REQUESTS_CHECK_PREFIX + service,
+      problem: `most of its requests to ${service} fail`,
+      remedy: `Run: skein logs ${service}`,
+    }));
+    return [...this.#faults.values(), ...failing];
   }
 
   #set(name: FaultName, isPresent: boolean, cause?: string): void {

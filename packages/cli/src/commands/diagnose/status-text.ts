@@ -31,6 +31,7 @@ export function describeServiceState(
   const text = job === undefined ? `${running}/${desired}${done}` : formatJob(job, Date.now());
   if (isStale) return { text: `unknown (was ${text})`, isGood: false };
   if (problem === "crash-loop") return { text: `${text} (crash loop)`, isGood: false };
+  if (problem === "requests-failing") return { text: `${text} (requests fail)`, isGood: false };
   const isWorking = job === undefined ? isServiceWorking(service) : !isJobFailing(job);
   return { text, isGood: isWorking && problem === undefined };
 }

@@ -36,6 +36,7 @@ import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
 import { listSpecDigests } from "../spec-digests.ts";
 import { describeJob } from "../status/job-summary.ts";
+import { findRequestProblems } from "../status/request-problems.ts";
 import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
@@ -225,7 +226,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
     name: service.spec.name,
     lines: [
       states.length === 0 ? "no tasks are desired" : describeTaskCounts(view, service),
-      ...missing.map(({ problem }) => problem),
+      ...[...missing, ...findRequestProblems(view, [service])].map(({ problem }) => problem),
       ...(held === undefined ? [] : [`its ${held.text}`]),
       ...(service.job?.restored ? ["a rollback restored its spec without running it"] : []),
       ...explainSchedule(service, context.wall),

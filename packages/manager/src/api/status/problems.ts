@@ -31,6 +31,7 @@ import { type Advice, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findReturnProblems } from "./release-problems.ts";
+import { findRequestProblems } from "./request-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
 
@@ -82,6 +83,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findBackupProblems(view),
     ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),
+    ...findRequestProblems(view, services),
     ...services.flatMap((service) => findDomainProblems(view, service)),
     ...view.stacks.list().flatMap(findReturnProblems),
     ...findVolumeRisks(view, services),

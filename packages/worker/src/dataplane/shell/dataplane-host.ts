@@ -124,6 +124,7 @@ export class DataPlaneHost {
     this.#ingress = new Ingress({
       address,
       bodyDirectory,
+      reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),
       ...backends,
       ...files,
       ...shared,

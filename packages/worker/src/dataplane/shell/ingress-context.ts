@@ -43,6 +43,7 @@ export interface IngressDeps {
   readonly roundRobinPath?: string;
   /** Returns a new id, from a counter that the stream server shares. */
   readonly nextId: () => number;
+  readonly reportFailing: (services: readonly string[]) => void;
   readonly submit: (input: DataPlaneInput) => void;
 }
 

@@ -11,6 +11,7 @@ import type { ServingPlan } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import { formatCombinedLogLine, formatJsonLogLine } from "../http/access-log.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
+import { FailingServices } from "../http/failing-services.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
 import { RequestEvidence } from "../http/request-evidence.ts";
 import { formatEvidenceMetrics, RequestMetrics } from "../http/request-metrics.ts";
@@ -48,6 +49,7 @@ export class Ingress {
   readonly #sessions: HttpConnectionPool<TaskSession>;
   readonly #requestMetrics = new RequestMetrics();
   readonly #evidence = new RequestEvidence();
+  readonly #failing = new FailingServices();
   readonly #udp: UdpPorts;
   readonly #tls: TlsPorts;
   #timer: Timer | undefined;
@@ -274,6 +276,8 @@ export class Ingress {
       const now = clock.now();
       for (const client of this.#clients) client.tick(now);
       this.#evidence.tick(now);
+      const failing = this.#failing.takeChange(now, this.#plan.services);
+      if (failing !== undefined && !this.#isRetired) this.#deps.reportFailing(failing);
       this.#pool.sweep();
       this.#sessions.sweep();
       this.#tick();
@@ -284,6 +288,7 @@ export class Ingress {
     const { service, task, status, durationMs } = record;
     if (service === "" && this.policy.isHealthCheck(record)) return;
     this.#requestMetrics.finished({ service, task, status, durationMs });
+    this.#failing.finished(this.#deps.clock.now(), record);
     const format = (this.#plan.services.get(service) ?? DEFAULT_INGRESS).accessLog;
     if (format === "off" || service === "") return;
     this.#deps.accessLogs.write(
