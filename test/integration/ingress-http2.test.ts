@@ -5,6 +5,7 @@ import * as http2 from "node:http2";
 import type { Socket } from "node:net";
 import { connect } from "node:tls";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
+import { parseTrafficMetrics } from "@skein/common/model/traffic";
 import { expect } from "chai";
 import { HTTP2_HEAD_BYTES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
@@ -107,6 +108,37 @@ describe("ingress with HTTP/2", function () {
     if (body !== undefined) stream.end(body);
     return collect(stream);
   }
+
+  const readTraffic = async () => parseTrafficMetrics(await node(0).scrape()).tasks[0];
+
+  it("counts responses and cancelled streams as evidence about the task", async () => {
+    let isHeld = false;
+    await publish([
+      httpTask(({ url = "" }, response) => {
+        if (url === "/hang") isHeld = true;
+        else response.writeHead(Number(url.slice(1))).end();
+      }),
+    ]);
+    for (const status of [200, 404, 500]) await send({ ":path": `/${status}` });
+    const stream = open({ ":path": "/hang" });
+    await until(10_000, "the task has the request", () => isHeld);
+    node(0).skip(5000);
+    expect(await readTraffic()).to.include({ answered: 1, failed: 1, stalled: 1 });
+    stream.close(http2.constants.NGHTTP2_CANCEL);
+    await until(10_000, "the stream counts", async () => (await readTraffic())?.failed === 2);
+  });
+
+  it("counts a gRPC call as evidence by its status", async () => {
+    await publish([
+      grpcTask((stream, headers) => {
+        const code = headers[":path"]?.slice(1);
+        if (code === "0") echo("a")(stream, headers);
+        else stream.respond({ "grpc-status": code }, { endStream: true });
+      }),
+    ]);
+    for (const code of [0, 5, 13]) await send({ ...GRPC, ":path": `/${code}` }, "x");
+    expect(await readTraffic()).to.include({ answered: 1, failed: 1 });
+  });
 
   it("passes requests to a task as HTTP/1.1", async () => {
     await publish([

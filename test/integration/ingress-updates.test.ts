@@ -1,7 +1,7 @@
 /** The ingress while two versions serve, over real sockets. */
 import { createServer, type RequestListener } from "node:http";
-import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
-import type { ServiceRoute } from "@skein/common/model/routes";
+import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
+import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { parseTrafficMetrics } from "@skein/common/model/traffic";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
@@ -78,6 +78,66 @@ describe("ingress during an update", function () {
       expect(await read(old)).to.include({ answered: seen.length - 3, failed: 0 });
     });
   }
+
+  /** Each version has the files with its name. A long response takes the parser's other path. */
+  async function publishVersions(
+    mark: Partial<RouteBackend>,
+    options: Partial<IngressOptions> = {},
+  ) {
+    for (const [at, version] of ["old", "old", "new"].entries()) {
+      await start(at % 2, ({ url = "" }, response) => {
+        if (url.includes(version)) response.end(`from ${version}`);
+        else if (url.startsWith("/spa")) response.setHeader("content-type", "text/html").end();
+        else response.writeHead(404).end("missing".repeat(url.startsWith("/long") ? 50_000 : 1));
+      });
+    }
+    const backends = tasks.map((task, at) => ({
+      ...task.backend(),
+      ...(at < 2 ? mark : { trial: true as const }),
+    }));
+    await publish({ backends, ingress: { ...DEFAULT_INGRESS, protocol: "http", ...options } });
+  }
+
+  it("finds an asset that only one version has, and moves no sticky client for it", async () => {
+    await publishVersions({ outdated: true }, { stickyCookie: "s" });
+    for (const version of ["old", "new"]) {
+      for (const path of ["/a", "/long", "/spa"].flatMap((each) => Array(6).fill(each))) {
+        seen = [];
+        const text = await send(`GET ${path}/${version}-1f3a.js?v=1`);
+        expect(text).to.include("200 OK").and.include(`from ${version}`);
+        expect(seen).to.have.length(/set-cookie/i.test(text) ? 1 : 2);
+      }
+    }
+  });
+
+  it("repeats only a safe request for a file, and only once", async () => {
+    await publishVersions({ outdated: true });
+    for (const line of ["GET /a.js", "POST /b.js", "DELETE /c.js", "GET /d?e.js"]) {
+      expect(await send(line))
+        .to.include("404")
+        .and.include("missing");
+    }
+    expect(seen).to.deep.equal(["/a.js", "/a.js", "/b.js", "/c.js", "/d?e.js"]);
+  });
+
+  it("repeats nothing while one version serves", async () => {
+    await publishVersions({});
+    expect(await send("GET /a.js")).to.include("404");
+    expect(seen).to.have.length(1);
+  });
+
+  it("does not repeat a request whose path has gained a password", async () => {
+    const protect: RequestListener = (_, response) => {
+      const ingress = { ...DEFAULT_INGRESS, http: { basicAuth: "users" } };
+      node(0).send({ kind: "routes", routes: [{ ...routeTo(port, tasks), backends, ingress }] });
+      response.writeHead(404).end();
+    };
+    const [old, next] = [await start(0, protect), await start(0, protect)];
+    const backends: RouteBackend[] = [{ ...old.backend(), outdated: true }, next.backend()];
+    await publish({ backends });
+    expect(await send("GET /a.js")).to.include("503");
+    expect(seen).to.have.length(1);
+  });
 
   it("does not blame a task for its lost node", async () => {
     const task = await start(2, () => undefined);

@@ -32,6 +32,8 @@ export const backendSchema = v.object({
   hostname: v.exactOptional(shortText),
   /** The TCP ports that the task listens on. A virtual address forwards these. */
   listens: v.exactOptional(v.array(count)),
+  /** The task does not have the current version of its published service. */
+  outdated: v.exactOptional(v.literal(true)),
   suspect: v.exactOptional(v.picklist(BACKEND_SUSPICIONS)),
   /** The task's version is on trial, and gets a fixed share of the traffic. */
   trial: v.exactOptional(v.literal(true)),

@@ -68,6 +68,8 @@ export interface ClientInfo {
   readonly cookies?: string;
   /** The host and path of an HTTP request. Absent for a plain connection. */
   readonly request?: RequestTarget;
+  /** A task that lacks the requested file. Healthy tasks of the other version come first. */
+  readonly missedAt?: TaskId;
 }
 
 export interface PortRoute {
@@ -189,7 +191,8 @@ export class Balancer {
     const index = this.#choose(route, { now, tried, asker: client });
     const backend = index === undefined ? undefined : route.backends[index];
     if (index === undefined || backend === undefined) return undefined;
-    const isOutOfTurn = backend.trial === true && route.trialPart < 1;
+    const isOutOfTurn =
+      (backend.trial === true && route.trialPart < 1) || client.missedAt !== undefined;
     if (!isOutOfTurn) route.next = (index + 1) % route.backends.length;
     return { backend, targetPort: route.targetPort };
   }
@@ -245,7 +248,9 @@ export class Balancer {
     { now, tried, asker: client }: { now: Instant; tried: ReadonlySet<TaskId>; asker: ClientInfo },
   ): number | undefined {
     const allHealthy = tried.size === 0 && route.joined.size === 0 && this.#health.isAllHealthy();
-    if (allHealthy) return this.#chooseAmong(route, ANY_BACKEND, client, false);
+    const { missedAt } = client;
+    if (allHealthy && missedAt === undefined)
+      return this.#chooseAmong(route, ANY_BACKEND, client, false);
     const untried = (backend: RouteBackend): boolean => !tried.has(backend.taskId); // B1
     const first = this.#isPanic(route, now) ? ["healthy", "ejected"] : ["healthy"];
     const getHealth = (backend: RouteBackend): BackendHealth => this.#health.get(backend, now);
@@ -253,14 +258,20 @@ export class Balancer {
       untried(backend) && first.includes(getHealth(backend));
     const warm = (backend: RouteBackend): boolean =>
       best(backend) && this.#isWarm(route, backend, now);
+    // A task that has left the table meanwhile was outdated.
+    const missedCurrent = route.backends.some((it) => it.taskId === missedAt && !it.outdated);
+    const otherVersion = (backend: RouteBackend): boolean =>
+      best(backend) && (backend.outdated === true) === missedCurrent;
     const tiers = [
+      ...(missedAt === undefined ? [] : [otherVersion]),
       ...(route.joined.size > 0 ? [warm] : []),
       best,
       (backend: RouteBackend) => untried(backend) && getHealth(backend) === "ejected",
       untried, // B2
     ];
+    const isRetry = tried.size > 0 || missedAt !== undefined;
     for (const isEligible of tiers) {
-      const index = this.#chooseAmong(route, isEligible, client, tried.size > 0);
+      const index = this.#chooseAmong(route, isEligible, client, isRetry);
       if (index !== undefined) return index;
     }
     return undefined;

@@ -246,6 +246,15 @@ export class ProxyConnections {
     return active === undefined ? [] : this.#enqueue(now, this.#reopen(id, active));
   }
 
+  /** The task lacks the requested file, so the request starts again for the other version. */
+  missed(now: Instant, id: number): readonly ConnectionEffect[] {
+    const active = this.#endActive(id);
+    if (active === undefined) return [];
+    const client = { ...active.client, missedAt: active.task };
+    const aborts = this.stopConnecting(id);
+    return [...aborts, ...this.#enqueue(now, this.#reopen(id, { ...active, client }))];
+  }
+
   /** Looks for another task for an active request whose node is silent (C6). */
   hedge(now: Instant, id: number): readonly ConnectionEffect[] {
     const active = this.#active.get(id);

@@ -49,6 +49,8 @@ export type DataPlaneInput =
   | { readonly kind: "lost"; readonly id: number }
   /** No byte of the request was written to its task, so it needs a backend again. */
   | { readonly kind: "unsent"; readonly id: number }
+  /** The task lacks the requested file, and another version serves too. */
+  | { readonly kind: "missed"; readonly id: number }
   /** A safe request waits for a response from a silent node. Repeated while that lasts. */
   | { readonly kind: "hedge"; readonly id: number }
   /** The task of a hedged request has responded after all. */
@@ -123,6 +125,8 @@ export interface ServingPlan {
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
   readonly services: ReadonlyMap<string, IngressOptions>;
+  /** The services of which two versions serve. */
+  readonly mixed: ReadonlySet<string>;
   /** Tasks in rotation. Pooled connections to any other task are useless. */
   readonly tasks: ReadonlySet<TaskId>;
   /** Also the suspect tasks, which get no clients while there are better ones. */
@@ -209,9 +213,9 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "lost":
         return this.#lost(now, input.id);
       case "unsent":
-        return this.#connections.unsent(now, input.id);
+      case "missed":
       case "hedge":
-        return this.#connections.hedge(now, input.id);
+        return this.#connections[input.kind](now, input.id);
       case "cancel-hedge":
         return this.#connections.stopConnecting(input.id);
       case "turn":
@@ -408,6 +412,7 @@ function buildServingPlan(
   const ports = new Map<number, IngressOptions["protocol"]>();
   const certificates = new Map<number, readonly string[]>();
   const services = new Map<string, IngressOptions>();
+  const mixed = new Set<string>();
   const tasks = new Set<TaskId>();
   const nodes = new Set<NodeId>();
   const transparent = { tcp: new Set<number>(), udp: new Set<number>() };
@@ -421,6 +426,7 @@ function buildServingPlan(
     }
     // A service may publish in both modes. Its ingress ports need all its options.
     if (!isHostMode || !services.has(serviceName)) services.set(serviceName, options);
+    if (backends.some(({ outdated }) => outdated !== backends[0]?.outdated)) mixed.add(serviceName);
     for (const { taskId, nodeId } of backends) {
       tasks.add(taskId);
       nodes.add(nodeId);
@@ -431,7 +437,18 @@ function buildServingPlan(
   const listedTasks = new Set(
     table.flatMap(({ backends }) => backends.map(({ taskId }) => taskId)),
   );
-  return { ports, certificates, domains, gated, transparent, services, tasks, listedTasks, nodes };
+  return {
+    ports,
+    certificates,
+    domains,
+    gated,
+    transparent,
+    services,
+    mixed,
+    tasks,
+    listedTasks,
+    nodes,
+  };
 }
 
 function indexGatedPorts(routes: readonly PortRoute[]): ServingPlan["gated"] {

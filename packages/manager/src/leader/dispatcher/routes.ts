@@ -189,7 +189,9 @@ function toBackend(view: ClusterView, task: Task): readonly RouteBackend[] {
   const where = { taskId, nodeId, dataAddress, address };
   const service = view.services.get(task.serviceId);
   const trial = service && isOnTrial(service, task) && { trial: true as const };
-  return [{ ...where, ...overlay, ...named, ...listening, ...suspectField(view, task), ...trial }];
+  const isOutdated = task.ports.length > 0 && task.taskIndex !== service?.taskIndex;
+  const state = { ...(isOutdated && { outdated: true as const }), ...suspectField(view, task) };
+  return [{ ...where, ...overlay, ...named, ...listening, ...state, ...trial }];
 }
 
 /** The longest name in DNS. */

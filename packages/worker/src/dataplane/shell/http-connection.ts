@@ -15,8 +15,8 @@ import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../http/limits.ts";
 import { getLingerMs } from "../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import { type Conn, type ConnEvents, EMPTY } from "./conn.ts";
-import { type ExchangeOwner, HttpExchange } from "./http-exchange.ts";
-import type { IngressClient, IngressContext } from "./ingress-context.ts";
+import { HttpExchange } from "./http-exchange.ts";
+import type { ExchangeOwner, IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./request-gate.ts";
 import { splice } from "./splice.ts";
 

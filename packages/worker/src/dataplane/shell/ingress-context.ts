@@ -9,14 +9,15 @@ import type { DataPlaneInput } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
 import type { RequestHead } from "../http/http-head.ts";
-import { LargeHeadBudget } from "../http/large-heads.ts";
+import type { OwnResponse } from "../http/http-rewrite.ts";
+import type { HeadReservation, LargeHeadBudget } from "../http/large-heads.ts";
 import type { RequestOrigin } from "../http/real-client.ts";
 import type { RequestEvidence } from "../http/request-evidence.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
-import type { ServerAddress } from "../proxy-header.ts";
+import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { AccessLogs } from "./access-logs.ts";
 import type { BodyBuffers } from "./body-buffer.ts";
-import type { TcpBackend } from "./conn.ts";
+import type { Conn, TcpBackend } from "./conn.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { RequestGate } from "./request-gate.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
@@ -61,6 +62,26 @@ export interface IngressClient extends ArraySetMember {
   shut(): void;
 }
 
+/** The client's connection, as its current request sees it. */
+export interface ExchangeOwner {
+  readonly context: IngressContext;
+  readonly conn: Conn;
+  /** The address and port that the client connected to. */
+  readonly server: ServerAddress;
+  readonly peer: ProxyAddress;
+  readonly heads: HeadReservation;
+  /** Sets the service that the connection's bytes are counted for. */
+  setService(service: string): void;
+  /** The request's body has moved on, so the current timeout starts again. */
+  restartTimeout(): void;
+  /** The response is complete. */
+  done(keep: boolean): void;
+  /** Sends a response that the ingress generates itself. */
+  respond(response: OwnResponse): void;
+  /** After an upgrade, relays raw bytes in both directions. */
+  tunnel(upstream: Conn, early: Buffer): void;
+}
+
 type SharedDeps = "tcp" | "connectUdp" | "dialer";
 
 /** What a client needs of the ingress. */
@@ -72,6 +93,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   add(client: IngressClient): void;
   remove(client: IngressClient): void;
   options(service: string): IngressOptions;
+  hasTwoVersions(service: string): boolean;
   readonly policy: IngressPolicy;
   /** The ingress's own response to a request. Undefined if a task should get it. */
   answer(

@@ -64,6 +64,7 @@ export class Ingress {
     gated: new Map(),
     transparent: { tcp: new Set(), udp: new Set() },
     services: new Map(),
+    mixed: new Set(),
     tasks: new Set(),
     listedTasks: new Set(),
     nodes: new Set(),
@@ -90,6 +91,7 @@ export class Ingress {
       add: (client) => void this.#clients.add(client),
       remove: (client) => void this.#clients.delete(client),
       options: (service) => this.#plan.services.get(service) ?? DEFAULT_INGRESS,
+      hasTwoVersions: (service) => this.#plan.mixed.has(service),
       policy: this.policy,
       answer: (port, head, origin) => {
         if (this.policy.isHealthCheck(head))
