@@ -51,7 +51,7 @@ groups:
           summary: "{{ $labels.service }} lacks replicas. Run: skein explain {{ $labels.service }}"
 
       - alert: SkeinServiceFailing
-        expr: max by (kind, subject) (skein_problem{kind=~"crash-loop|job-failed|update-failed"})
+        expr: max by (kind, subject) (skein_problem{kind=~"crash-loop|requests-failing|job-failed|update-failed"})
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -52,6 +52,20 @@ describe("suspects in a route", () => {
   });
 });
 
+describe("versions in a route", () => {
+  it("mark the tasks of an earlier version, until the service returns to it", () => {
+    const cluster = running();
+    const listMarks = (forceUpdate: number) => {
+      cluster.change("web", { replicas: 3, ports: [PORT], task: { forceUpdate } });
+      const [route] = listRoutes(cluster.view);
+      expect(JSON.stringify(v.parse(serviceRouteSchema, route))).to.equal(JSON.stringify(route));
+      return route?.backends.map(({ outdated }) => outdated);
+    };
+    expect(listMarks(1)).to.deep.equal([true, true]);
+    expect(listMarks(0)).to.deep.equal([undefined, undefined]);
+  });
+});
+
 describe("options in a route", () => {
   function getOptions(labels: Readonly<Record<string, string>>) {
     const cluster = new SmallCluster();
