@@ -6,11 +6,11 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 import { expect } from "chai";
+import { findFreePort } from "../support/free-port.ts";
 import { eventually, until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
 
 const LIMIT_MS = 60_000;
-const PORT = 18_087;
 const TOKEN = "token-in-the-url";
 
 interface Message {
@@ -85,11 +85,12 @@ describe("alerts", function alerts() {
   it("reports a service whose requests fail", async () => {
     const program = `require("http").createServer((_, response) => response.writeHead(500).end())
       .listen(process.env.PORT, process.env.HOST)`;
-    const flags = ["--name", "shop", "--publish", `${PORT}:3000`];
+    const port = await findFreePort();
+    const flags = ["--name", "shop", "--publish", `${port}:3000`];
     await cluster().skein("service", "create", ...flags, "host", process.execPath, "-e", program);
     const { address } = await cluster().leader();
     await until(LIMIT_MS, "the alert", async () => {
-      await fetch(`http://${address}:${PORT}`, { method: "HEAD" }).catch(() => undefined);
+      await fetch(`http://${address}:${port}`, { method: "HEAD" }).catch(() => undefined);
       await setTimeout(500);
       return find("firing", "requests-failing", "shop")[0];
     });

@@ -95,6 +95,15 @@ describe("the serving table", () => {
     expect(listTasks(table.next(member(written), true))).to.deep.equal(["t3", "t4"]);
   });
 
+  it("keeps the marks of an update, also on a task that only gossip reports", () => {
+    const table = new ServingTable(SELF);
+    const backends = route("t1").backends.map((task) => ({ ...task, outdated: true as const }));
+    const expected = route("t2").backends.map((task) => ({ ...task, trial: true as const }));
+    const gossip = member({ "task/t1": "[1,0]", "task/t2": "[1,0]" });
+    learn(gossip, 8, [{ ...route(), backends, expected }]);
+    expect(table.next(gossip, false)?.routes[0]?.backends).to.eql([...backends, ...expected]);
+  });
+
   it("serves an expected task once its own node says that it is in rotation (V3)", () => {
     const silent = new ServingTable(SELF);
     silent.setLeaderRoutes([expecting("t1", "t2")], 5);

@@ -232,6 +232,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
       ...explainSchedule(service, context.wall),
       ...(update === undefined ? [] : [describeUpdateStatus(view, update)]),
       ...explainTraffic(context, service),
+      ...explainDefaults(service),
       ...explainHosts(service.spec),
       ...explainDomains(view, service, context.wall),
       ...(update?.state === "updating" || update?.state === "rollback_started"
@@ -245,7 +246,6 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
         states.map(({ task }) => task),
         context.wall,
       ),
-      ...explainDefaults(service),
     ],
     ...(waiting === undefined ? {} : { nodes: explainNodeEligibility(view, waiting, now) }),
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,

@@ -1,4 +1,4 @@
-/** Finds the services whose requests mostly fail. Each node judges the requests that enter at it. */
+/** Finds the services whose requests mostly fail. Each node judges its own requests. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { REQUESTS_CHECK_PREFIX } from "@skein/common/model/machine-fault";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
