@@ -229,10 +229,10 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
       ...[...missing, ...findRequestProblems(view, [service])].map(({ problem }) => problem),
       ...(held === undefined ? [] : [`its ${held.text}`]),
       ...(service.job?.restored ? ["a rollback restored its spec without running it"] : []),
+      ...explainDefaults(service),
       ...explainSchedule(service, context.wall),
       ...(update === undefined ? [] : [describeUpdateStatus(view, update)]),
       ...explainTraffic(context, service),
-      ...explainDefaults(service),
       ...explainHosts(service.spec),
       ...explainDomains(view, service, context.wall),
       ...(update?.state === "updating" || update?.state === "rollback_started"

@@ -36,6 +36,7 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
 import { listAcmeHosts, readAccountThumbprint } from "../../acme/records.ts";
+import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isOnTrial } from "../orchestrator/trial.ts";
 import type { TableSource } from "./broadcast-table.ts";
@@ -189,9 +190,15 @@ function toBackend(view: ClusterView, task: Task): readonly RouteBackend[] {
   const where = { taskId, nodeId, dataAddress, address };
   const service = view.services.get(task.serviceId);
   const trial = service && isOnTrial(service, task) && { trial: true as const };
-  const isOutdated = task.ports.length > 0 && task.taskIndex !== service?.taskIndex;
-  const state = { ...(isOutdated && { outdated: true as const }), ...suspectField(view, task) };
+  const outdated = service && isOutdated(view, service, task) && { outdated: true as const };
+  const state = { ...outdated, ...suspectField(view, task) };
   return [{ ...where, ...overlay, ...named, ...listening, ...state, ...trial }];
+}
+
+/** A rollback keeps the tasks that have its spec, although an earlier version created them. */
+function isOutdated(view: ClusterView, service: Service, task: Task): boolean {
+  if (task.ports.length === 0 || task.taskIndex === service.taskIndex) return false;
+  return !isTaskUpToDate(view, service, task);
 }
 
 /** The longest name in DNS. */
