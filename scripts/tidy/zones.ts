@@ -38,6 +38,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "shell-quote",
     "volumes/disk",
     "volumes/locks",
+    "volumes/retention",
   ],
   "worker/images": ["image-defaults", "lower-layers", "runtime-config", "seccomp", "start-script"],
   "worker/node": [],

@@ -224,7 +224,7 @@ const BACKUPS: ResourceLists["backups"] = [
     state: "uncovered",
     at: undefined,
     reason:
-      "the data in /data is in an anonymous volume, and is lost when its task is replaced; " +
+      "the data in /data is in an anonymous volume, and the next task starts without it; " +
       "copy it out, and mount a named volume there",
   },
 ];

@@ -112,3 +112,8 @@ export const NODE_FREE_BYTES_MIN = 4 * 1024 * 1024;
 export const LEADERLESS_MS = 3000;
 /** The same wait after the agent's start, when the managers may be starting too. */
 export const LEADERLESS_AFTER_START_MS = 10_000;
+
+/** How long the anonymous volume of an ended task is kept. */
+export const ANONYMOUS_RETENTION_MS = 7 * 24 * 3_600_000;
+/** Most copies of one replica's path on a node, so that a crash loop cannot fill the disk. */
+export const ANONYMOUS_COPIES_MAX = 10;

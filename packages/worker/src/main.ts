@@ -188,6 +188,9 @@ async function leaveCluster(): Promise<void> {
   const node = running;
   if (node === undefined || node.context.status.isEnding) return;
   await stopNode(node, { reason: "leaving the swarm", keep: false });
+  const { anonymousCopies, engine } = node.runtime;
+  for (const { taskId } of node.worker.tasks())
+    await anonymousCopies.retire(engine.directory(taskId));
   running = undefined;
   removeClusterState(readWorkerOptions(stateDir));
   await new Promise<void>((resolve) => onLeft(resolve));

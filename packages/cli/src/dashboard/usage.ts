@@ -15,6 +15,7 @@ const INTERVALS_MS: Readonly<Record<MachinePart, number>> = {
   disk: 30_000,
   data: 30_000,
   volumes: 30_000,
+  anonymousCopies: 30_000,
   images: 10_000,
 };
 const EARLIER_RELEASE = "earlier release of Skein (run skein upgrade)";

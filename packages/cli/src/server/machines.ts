@@ -90,8 +90,9 @@ export async function fetchMachineReport(
     method: "GET",
     path,
     query: part === undefined ? {} : { [part]: "1" },
-    timeoutMs:
-      part === undefined || part === "usage" ? MACHINE_TIMEOUT_MS : MACHINE_CHECK_TIMEOUT_MS,
+    timeoutMs: [undefined, "usage", "anonymousCopies"].includes(part)
+      ? MACHINE_TIMEOUT_MS
+      : MACHINE_CHECK_TIMEOUT_MS,
     once: true,
   });
   if (!response.ok) {

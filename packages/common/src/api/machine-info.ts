@@ -3,6 +3,7 @@
  * version's response by this shape, so fields may be added but not changed.
  */
 import * as v from "valibot";
+import { anonymousCopySchema } from "../model/anonymous-copy.ts";
 import { machineFaultSchema } from "../model/machine-fault.ts";
 import type { Decoded } from "../schema.ts";
 import { apiImageSchema } from "./engine-responses.ts";
@@ -27,7 +28,15 @@ const machineCheckReportSchema = v.object({
 export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
 
 /** Each is sent only on request, as in `?usage=1`. Earlier releases never send them. */
-export const MACHINE_PARTS = ["usage", "taskSizes", "volumes", "data", "images", "disk"] as const;
+export const MACHINE_PARTS = [
+  "usage",
+  "taskSizes",
+  "volumes",
+  "anonymousCopies",
+  "data",
+  "images",
+  "disk",
+] as const;
 export type MachinePart = (typeof MACHINE_PARTS)[number];
 
 /** The parts of a state directory that can grow large. */
@@ -85,6 +94,7 @@ export const machineInfoSchema = v.object({
   usage: v.optional(usageSchema),
   taskSizes: v.optional(v.array(v.object({ id: v.string(), bytes }))),
   volumes: v.optional(v.array(volumeSchema)),
+  anonymousCopies: v.optional(v.array(anonymousCopySchema)),
   /** The sizes of volumes and other mounts, by their names in the list of backups. */
   data: v.optional(v.array(v.object({ name: v.string(), bytes }))),
   images: v.optional(v.array(apiImageSchema)),

@@ -100,7 +100,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/stacks/{id}": skein.stackResponseSchema,
   "POST /skein/v1/stacks/{id}": skein.deployedStackSchema,
   "POST /skein/v1/stacks/{id}/rollback": skein.deployedStackSchema,
-  "DELETE /skein/v1/stacks/{id}": skein.stackChangesSchema,
+  "DELETE /skein/v1/stacks/{id}": skein.removedStackSchema,
   "GET /skein/v1/bundles": v.array(skein.bundleResponseSchema),
   "POST /skein/v1/bundles": skein.storedArchiveSchema,
   "POST /skein/v1/bundles/{id}": skein.pushedBundleSchema,

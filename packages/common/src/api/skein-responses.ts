@@ -221,6 +221,11 @@ export const stackChangesSchema = v.object({
 });
 export type StackChanges = Decoded<typeof stackChangesSchema>;
 
+export const removedStackSchema = v.object({
+  ...stackChangesSchema.entries,
+  Warnings: v.exactOptional(v.array(v.string())),
+});
+
 export const deployedStackSchema = v.looseObject({
   ...stackChangesSchema.entries,
   Revision: v.number(),

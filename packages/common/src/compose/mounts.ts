@@ -47,7 +47,7 @@ function shortForm(field: ComposeField, hasImage: boolean): readonly SpecFields[
     return [];
   }
   const [source = "", target, mode = "rw", ...more] = written.split(":");
-  // A target alone means an anonymous volume, which is removed with its task.
+  // A target alone means an anonymous volume, which no other task gets.
   if (target === undefined && source.startsWith("/")) return [{ Type: "volume", Target: source }];
   if (target === undefined || more.length > 0) {
     field.reject(`must look like /data:/data or /data:/data:ro, not ${written}`);

@@ -117,6 +117,8 @@ export const FEATURES = {
   /** The balancing policy `prefer-local`. Older managers refuse it. */
   preferLocal: 15,
 
+  /** `retiredMounts` in a node's description. */
+  retiredMounts: 16,
   /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
   trials: 16,
   /** The outcome of a stack's revision, and the return of a failed one. */

@@ -84,6 +84,8 @@ export const nodeDescriptionSchema = v.object({
   faults: v.exactOptional(machineFaultsSchema),
   /** The bind mounts and anonymous volumes that hold data. Since command version 13. */
   mounts: v.exactOptional(v.pipe(v.array(unnamedMountSchema), v.maxLength(UNNAMED_MOUNTS_MAX))),
+  /** The anonymous volumes of which it keeps retired copies. Since command version 16. */
+  retiredMounts: v.exactOptional(v.pipe(v.array(shortText), v.maxLength(UNNAMED_MOUNTS_MAX))),
   /** Absent if the node did not report it. */
   tls: v.exactOptional(nodeTlsSchema),
 });

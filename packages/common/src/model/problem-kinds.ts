@@ -14,6 +14,7 @@ export const PROBLEM_SEVERITIES = {
   "offsite-overdue": "critical",
   "offsite-fault": "warning",
   "volume-anonymous": "warning",
+  "volume-left-behind": "warning",
   "volume-uncovered": "warning",
   "alert-undelivered": "warning",
   "node-down": "critical",

@@ -1,5 +1,6 @@
 /** The warnings about a write of services, for one service and for a stack alike. */
 
+import { describeRecovery } from "@skein/common/model/anonymous-copy";
 import {
   formatLabelFault,
   type LabelFault,
@@ -42,7 +43,7 @@ export function listServiceWarnings(
         ...listEndedProtections(before, spec, isCovered),
       ].map((text) => `service ${spec.name}: ${text}`),
     ),
-    ...listDeletedData(view, writes, removed),
+    ...listAbandonedData(view, writes, removed),
     ...findOpenPaths([...others, ...specs])
       .filter(({ services }) => services.some((name) => names.has(name)))
       .map(formatLabelFault),
@@ -55,23 +56,30 @@ export function listServiceWarnings(
   ];
 }
 
-function listDeletedData(
+export function listRemovalWarnings(view: ClusterView, removed: readonly string[]): string[] {
+  return listAbandonedData(view, [], removed).map((text) => `warning: ${text}`);
+}
+
+function listAbandonedData(
   view: ClusterView,
   writes: readonly SpecReplacement[],
   removed: readonly string[],
 ): readonly string[] {
-  return listReportedMounts(view).flatMap(({ item: { name, node }, lostWith = "", isAtRisk }) => {
-    const { before, spec } = writes.find((one) => one.spec.name === lostWith) ?? {};
-    const isLost =
-      before && spec
-        ? mayEndTasks(before, spec) && !acceptsLoss(spec, name)
-        : isAtRisk && removed.includes(lostWith);
-    if (!isLost) return [];
-    return (
-      `the data in anonymous volume ${name} on ${node} is lost if this change ends its task. ` +
-      "Keep such data in a named volume"
-    );
-  });
+  return listReportedMounts(view).flatMap(
+    ({ item: { name, node }, lostWith = "", isAtRisk, isKept }) => {
+      const { before, spec } = writes.find((one) => one.spec.name === lostWith) ?? {};
+      const isLost =
+        before && spec
+          ? mayEndTasks(before, spec) && !acceptsLoss(spec, name)
+          : isAtRisk && removed.includes(lostWith);
+      if (!isLost) return [];
+
+      const data = `the data in anonymous volume ${name} on ${node}`;
+      return isKept
+        ? `no other task gets ${data}. When its task ends, it is kept for a week as a retired copy. ${describeRecovery(name)}`
+        : `${data} is lost if this change ends its task. Keep such data in a named volume`;
+    },
+  );
 }
 
 function mayEndTasks(before: ServiceSpec, after: ServiceSpec): boolean {

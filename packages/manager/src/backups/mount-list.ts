@@ -1,12 +1,17 @@
 /** The places that are written, but that no snapshot can have. */
+
+import {
+  ANONYMOUS_COPIES_CAPABILITY,
+  getMountPath,
+  isLossAccepted,
+} from "@skein/common/model/anonymous-copy";
 import { isBindName } from "@skein/common/model/bind-label";
-import { splitLabelList } from "@skein/common/model/labels/values";
 import { isWritableBind, type Mount } from "@skein/common/model/mount";
 import type { OffsiteVolume } from "@skein/common/model/offsite";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { coversAll, isOptedOut } from "../leader/volumes/sets/coverage.ts";
+import { coversAll } from "../leader/volumes/sets/coverage.ts";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listCapturedSources } from "../store/volumes/mounts.ts";
@@ -21,8 +26,10 @@ export interface DataPlace {
   readonly accept?: string | undefined;
   /** It is a named volume with data, and backups leave it out. */
   readonly isLeftOut?: boolean;
-  /** The service whose next update deletes it. */
+  /** The service whose next task starts without it. */
   readonly lostWith?: string | undefined;
+  /** Its node then keeps a retired copy. */
+  readonly isKept?: boolean | undefined;
 }
 
 const REMEDY = "keep the data in a named volume";
@@ -37,14 +44,8 @@ export function listUncapturedMounts(spec: ServiceSpec): readonly Mount[] {
   });
 }
 
-/** The label lists a bind mount by its source, and an anonymous volume by its target. */
 export function acceptsLoss(spec: ServiceSpec, name: string): boolean {
-  const paths = splitLabelList(spec.labels["skein.backup.uncovered"]);
-  return isOptedOut(spec) || paths.includes(getMountPath(name));
-}
-
-function getMountPath(name: string): string {
-  return name.slice(name.indexOf("/"));
+  return isLossAccepted(spec.labels["skein.backup.uncovered"], name);
 }
 
 /** The mounts in which nodes have found data. */
@@ -56,8 +57,8 @@ export function listReportedMounts(view: ClusterView): readonly DataPlace[] {
       const path = getMountPath(name);
       const lostWith = isBindName(name) ? undefined : spec?.name;
       const reason = lostWith
-        ? `the data in ${path} is in an anonymous volume, and is lost when its ` +
-          `task is replaced; save it (skein exec ${lostWith} tar -cC ${path} . >data.tar), ` +
+        ? `the data in ${path} is in an anonymous volume, and the next task starts ` +
+          `without it; save it (skein exec ${lostWith} tar -cC ${path} . >data.tar), ` +
           "and then mount a named volume there"
         : `it is ${isBindName(name) ? "a bind mount" : "an anonymous volume"}; ${REMEDY}`;
       const isWanted = lostWith !== undefined || coversAll(view);
@@ -66,6 +67,7 @@ export function listReportedMounts(view: ClusterView): readonly DataPlace[] {
         isAtRisk: isWanted && spec !== undefined && !acceptsLoss(spec, name),
         accept: path,
         lostWith,
+        isKept: node.description.namespaces?.includes(ANONYMOUS_COPIES_CAPABILITY),
       };
     }),
   );

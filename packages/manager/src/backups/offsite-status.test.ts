@@ -2,7 +2,7 @@ import { must } from "@skein/common/assert";
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
 import { expect } from "chai";
 import { listServiceWarnings } from "../api/service-warnings.ts";
-import { findOffsiteProblems } from "../api/status/offsite-problems.ts";
+import { findOffsiteProblems, findRetiredDataProblems } from "../api/status/offsite-problems.ts";
 import { MINUTE, SetCluster, SNAPSHOTS } from "../leader/volumes/sets/cluster.test.ts";
 import {
   findLastUpload,
@@ -217,6 +217,23 @@ describe("the coverage of backups", () => {
     expect(cluster.warn({})).to.equal("");
     expect(cluster.warn({}, { forceUpdate: 1 })).to.include("db:/a on w1 is lost");
     expect(cluster.warn({ "skein.backup.uncovered": "/a" }, { forceUpdate: 1 })).to.equal("");
+  });
+
+  it("names the data that the ended tasks of a service left, except a cache", () => {
+    const labels = { "skein.backup.uncovered": "/cache" };
+    const cluster = new BackedUpCluster().start("w1", "db", "data", { labels });
+    const { id: nodeId, description, status } = cluster.node("w1");
+    const retiredMounts = ["db:/a", "db:/cache", "removed:/a"];
+    const session = must(status.session, "a session");
+    cluster.apply({
+      kind: "describe-node",
+      nodeId,
+      session,
+      description: { ...description, retiredMounts },
+    });
+    const problems = findRetiredDataProblems(cluster.view);
+    expect(problems.map(({ subject }) => subject)).to.deep.equal(["db:/a"]);
+    expect(problems[0]?.remedy).to.include("skein volume promote db.a --copy ID");
   });
 
   it("keeps the named volumes of a service that accepts the loss of some paths", () => {

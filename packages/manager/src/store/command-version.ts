@@ -168,8 +168,10 @@ export function stripNewerFields(command: Command, version: number): Command {
     return known;
   }
   if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
-  if (version >= FEATURES.backupChecks) return command;
-  const { mounts: _mounts, ...older } = command.description;
+  if (version >= FEATURES.retiredMounts) return command;
+  const { retiredMounts: _retired, ...checked } = command.description;
+  if (version >= FEATURES.backupChecks) return { ...command, description: checked };
+  const { mounts: _mounts, ...older } = checked;
   if (version >= FEATURES.machineFaults) return { ...command, description: older };
   const { diskLow: _diskLow, faults: _faults, ...known } = older;
   if (version >= FEATURES.diskFull) return { ...command, description: known };

@@ -75,7 +75,9 @@ export function certified(view: ClusterView, { a, b }: Pick<Draw, "a" | "b">): N
   const tls = a % 16 === 15 ? {} : { tls: { issuer, roots: [issuer] } };
   const mounts = [{ name: "/srv" }, { name: "db:/data", serviceId: serviceId(`s${a % 4}`) }];
   const hasMounts = b % 3 > 0 && hasFeature(view.cluster, "backupChecks");
-  return { ...describeNode(pick(b)), ...tls, ...(hasMounts && { mounts }) };
+  const hasRetired = a % 3 > 0 && hasFeature(view.cluster, "retiredMounts");
+  const retired = hasRetired && { retiredMounts: ["db:/data"] };
+  return { ...describeNode(pick(b)), ...tls, ...retired, ...(hasMounts && { mounts }) };
 }
 
 /** Describes a node, usually in its current session. */

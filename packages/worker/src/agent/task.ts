@@ -183,6 +183,9 @@ export class AgentTask {
       const { hasStandby: _outdated, ...rest } = this.assigned;
       this.assigned = assignment.hasStandby ? { ...rest, hasStandby: true } : rest;
     }
+    const { uncovered } = assignment;
+    if (uncovered !== undefined && this.assigned.uncovered === undefined)
+      this.assigned = { ...this.assigned, uncovered };
     // Evidence of a withdrawal must be newer than the order to run (withdrawal-evidence.ts).
     const { index, desired } = assignment;
     const isOrder = this.assigned.index === undefined || desired !== this.assigned.desired;

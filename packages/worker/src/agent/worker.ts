@@ -47,7 +47,7 @@ import { type KeptFiles, type RestartGate, RestartHost } from "./restart-gate.ts
 import type { AgentTask } from "./task.ts";
 import { openTaskDatabase, type TaskDatabase } from "./task-database.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
-import type { TaskDatabaseEntry } from "./task-record.ts";
+import type { TaskDatabaseEntry, TaskRecord } from "./task-record.ts";
 import { type JobHost, JobRunner } from "./volumes/job-runner.ts";
 import { VolumeReporter } from "./volumes/reporter.ts";
 import { VolumeStartGuard } from "./volumes/start-guard.ts";
@@ -73,6 +73,8 @@ export interface WorkerDeps
   readonly volumeDisk?: VolumeDisk;
   /** Absent: the node asks for no volume jobs. */
   readonly volumeJobs?: JobHost;
+  /** The task will not start again, even without a leader. It may be called repeatedly. */
+  readonly endedForGood?: (task: TaskRecord["assignment"]) => void;
   readonly watchdog: TaskWatchdog;
   readonly dataPlane: DataPlaneChannel;
   readonly describe: () => NodeDescription;
@@ -356,6 +358,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     must(this.#database, "the task database").append(entries, (error) => {
       const tookMs = this.#deps.clock.now() - began;
       this.#deps.metrics.observeMs("skein_task_database_append_seconds", tookMs);
+      for (const entry of entries) if (entry.kind === "task") this.#noteFinalEnd(entry.record);
       done(error);
     });
     for (const entry of entries) this.#noteEnd(entry);
@@ -450,6 +453,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       if (task.state === "exited") this.tailer.finish(task.taskId);
     }
     const contents = database.contents();
+    for (const record of contents.records) this.#noteFinalEnd(record);
     const assignments = new Map(
       contents.records.map((one) => [one.assignment.taskId, one.assignment]),
     );
@@ -494,6 +498,11 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   #noteEnd(entry: TaskDatabaseEntry): void {
     if (entry.kind !== "task" || !isTerminal(entry.record.status.state)) return;
     this.tailer.finish(entry.record.assignment.taskId);
+  }
+
+  #noteFinalEnd({ assignment, status }: TaskRecord): void {
+    const isWithdrawn = assignment.desired === "shutdown" || assignment.desired === "remove";
+    if (isWithdrawn && isTerminal(status.state)) this.#deps.endedForGood?.(assignment);
   }
 
   #fromDataPlane(message: MessageFromDataPlane): void {

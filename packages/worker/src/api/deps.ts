@@ -14,6 +14,7 @@ import type { AgentTask } from "../agent/task.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import type { Worker } from "../agent/worker.ts";
 import type { ImageBuilder } from "../builder/builder.ts";
+import { type AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
@@ -34,6 +35,8 @@ export interface ContainerDeps {
     leaderlessTasks?: Worker["leaderlessTasks"];
   };
   readonly volumes: VolumeStore;
+  /** Absent outside a cluster. */
+  readonly anonymousCopies?: AnonymousCopies;
   /** Absent outside a cluster. */
   readonly volumeReporter?: Worker["volumeReporter"];
   /** Absent outside a cluster. */

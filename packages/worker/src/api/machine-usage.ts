@@ -31,6 +31,7 @@ export const MACHINE_PART_READERS: {
   usage: readUsage,
   taskSizes: measureTasks,
   volumes: measureVolumes,
+  anonymousCopies: async (deps) => deps.anonymousCopies?.list() ?? [],
   data: measureData,
   images: listImages,
   disk: measureDisk,

@@ -1,15 +1,18 @@
 /** Finds the bind mounts and anonymous volumes that hold data (docs/internals/volumes.md). */
-import { promises as fs, type Stats } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { serviceId } from "@skein/common/ids";
 import { isWritableBind } from "@skein/common/model/mount";
-import { UNNAMED_MOUNTS_MAX, type UnnamedMount } from "@skein/common/model/node";
+import {
+  type NodeDescription,
+  UNNAMED_MOUNTS_MAX,
+  type UnnamedMount,
+} from "@skein/common/model/node";
 import { isTerminal } from "@skein/common/model/task-state";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { withTaskImages } from "@skein/common/system/image/task-images";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
-import { locateAnonymousVolume } from "../engine/mounts/task-mounts.ts";
+import { containsData, locateAnonymousVolume } from "../engine/mounts/anonymous-volumes.ts";
 import { listImageVolumes } from "../images/image-defaults.ts";
 import { getContainer } from "./containers/lookup.ts";
 import type { ContainerDeps, ContainerTask } from "./deps.ts";
@@ -65,33 +68,23 @@ async function readMounts(deps: ContainerDeps, { taskId }: ContainerTask): Promi
   return [...own, ...(image ? listImageVolumes(image, mounts) : []).map(watchAnonymous)];
 }
 
-/** Stops at the first file with data. An image's files keep their times, so they are older. */
-export async function searchMount(watched: WatchedMount): Promise<boolean> {
-  const search = async (directory: string, root: Stats): Promise<boolean> => {
-    for await (const { name } of await fs.opendir(directory)) {
-      watched.searchAt += FILE_PAUSE_MS;
-      const path = join(directory, name);
-      const file = await fs.lstat(path);
-      const isNew = file.mtimeMs >= root.birthtimeMs || file.birthtimeMs >= watched.filledAt;
-      if (file.isFile() && file.size > 0 && isNew) return true;
-      if (file.isDirectory() && (await search(path, root))) return true;
-    }
-    return false;
-  };
+export function searchMount(watched: WatchedMount): Promise<boolean> {
   watched.searchAt = performance.now();
+  const onFile = () => (watched.searchAt += FILE_PAUSE_MS);
   // A directory that a container has closed to this user counts as filled.
-  return fs
-    .stat(watched.path)
-    .then((root) => search(watched.path, root))
-    .catch(({ code }: NodeJS.ErrnoException) => code === "EACCES");
+  return containsData(watched.path, watched.filledAt, onFile).catch(
+    ({ code }: NodeJS.ErrnoException) => code === "EACCES",
+  );
 }
+
+export type MountReport = Pick<NodeDescription, "mounts" | "retiredMounts">;
 
 /** Reports each change of the list. Returns the function that stops it. */
 export function watchUnnamedMounts(
   deps: ContainerDeps,
-  report: (mounts: UnnamedMount[]) => void,
+  report: (mounts: MountReport) => void,
 ): () => void {
-  let last: UnnamedMount[] = [];
+  let last: MountReport = {};
   let isStopped = false;
   const poll = async (): Promise<void> => {
     const found = new Map<string, UnnamedMount>();
@@ -101,8 +94,14 @@ export function watchUnnamedMounts(
     }
     if (isStopped) return;
     const mounts = [...found.values()].slice(0, UNNAMED_MOUNTS_MAX);
-    if (!isDeepStrictEqual(mounts, last)) report(mounts);
-    last = mounts;
+    const retired = deps.anonymousCopies?.list().map(({ mount }) => mount.slice(0, SHORT_TEXT_MAX));
+    const retiredMounts = [...new Set(retired)].slice(-UNNAMED_MOUNTS_MAX);
+    const next = {
+      ...(mounts.length > 0 && { mounts }),
+      ...(retiredMounts.length > 0 && { retiredMounts }),
+    };
+    if (!isDeepStrictEqual(next, last)) report(next);
+    last = next;
     setTimeout(() => poll().catch(deps.bug), msUntilNextTick(POLL_MS)).unref();
   };
   poll().catch(deps.bug);

@@ -34,6 +34,7 @@ import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, requireBody, requireFilters } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
+import { ANONYMOUS } from "../engine/volumes/anonymous-copies.ts";
 import {
   ANONYMOUS_VOLUME_LABEL,
   IDENTITY,
@@ -258,7 +259,7 @@ export function listVolumeHolders(deps: ContainerDeps, name: string): readonly L
 export async function transferVolume(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const { incoming, response, query } = request;
   const given = query.get("name") ?? "";
-  const [name = "", copy] = incoming.method === "GET" ? given.split("@") : [given];
+  const [name = "", copy] = given.split("@");
   const isLive = incoming.method === "GET" && query.get("live") === "true";
   const requireUnused = (): void => {
     if (isLive || listVolumeUsers(deps, name).length === 0) return;
@@ -267,6 +268,8 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
   try {
     const problem = checkTransferName(deps, request, name);
     if (problem !== undefined) throw new Error(problem);
+    if (copy !== undefined && incoming.method !== "GET")
+      return await changeCopy(deps, request, name, copy);
     if (copy !== undefined) return await sendCopy(deps, request, { name, copy }, requireUnused);
     requireUnused();
     const lock = incoming.method === "GET" ? undefined : deps.volumes.inventory.findLock(name);
@@ -298,6 +301,25 @@ export async function transferVolume(deps: ContainerDeps, request: RouteRequest)
   }
 }
 
+const COPY_GONE = "the files of that copy are gone";
+
+/** For the copy of an anonymous volume, a POST promotes `NAME@ID`, and a DELETE discards it. */
+async function changeCopy(
+  deps: ContainerDeps,
+  { incoming, query }: RouteRequest,
+  name: string,
+  id: string,
+): Promise<Reply> {
+  const { anonymousCopies: copies } = deps;
+  if (!copies?.list().some((copy) => copy.id === id))
+    throw new ApiException(409, "volume-missing", COPY_GONE);
+  if (query.get("check") === "true") return empty(204);
+
+  await (incoming.method === "DELETE" ? copies.discard(id) : copies.promote(id, name));
+  await reportChange(deps);
+  return empty(204);
+}
+
 async function sendCopy(
   { volumes, readStandby }: ContainerDeps,
   { response, query }: RouteRequest,
@@ -309,10 +331,11 @@ async function sendCopy(
     if (query.get("check") !== "true") await volumes.send(place, response);
   };
   const locate = (): string => {
-    const place = [name, join(RETIRED, copy)].find((at) => readIdentity(volumes.root, at) === copy);
+    const places = [name, join(RETIRED, copy), join(ANONYMOUS, copy)];
+    const place = places.find((at) => readIdentity(volumes.root, at) === copy);
     if (place === name) requireUnused();
     if (place !== undefined) return place;
-    throw new ApiException(409, "volume-missing", "the files of that copy are gone");
+    throw new ApiException(409, "volume-missing", COPY_GONE);
   };
   if (IDENTITY.test(copy)) {
     await send(locate());

@@ -141,7 +141,7 @@ export type TaskMount = { readonly target: string; readonly readOnly?: true } & 
   /** A directory on the node that outlives its tasks. It is created if missing. */
   | {
       readonly kind: "volume";
-      /** Empty for an anonymous volume, which is removed with the task. */
+      /** Empty for an anonymous volume, which no other task gets. */
       readonly name: string;
       readonly labels: Readonly<Record<string, string>>;
       /** The driver options: `type`, `device` and `o`. */

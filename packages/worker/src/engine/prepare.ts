@@ -29,6 +29,7 @@ import { resolveProgram, withAccessiblePathFirst } from "./process/resolve.ts";
 import { checkTerminalSupport, createStdinPipe, wrapInTerminal } from "./process/terminal.ts";
 import { resolveHostUser, type TaskUser } from "./process/user.ts";
 import type { TaskFiles } from "./task-files.ts";
+import { type AnonymousCopies } from "./volumes/anonymous-copies.ts";
 import type { VolumeStore } from "./volumes/store.ts";
 
 /** Like `prepareTask`, for a task with an image. The wrapper then starts `crun`. */
@@ -50,6 +51,8 @@ export interface PrepareTaskDeps {
   readonly files: TaskFiles;
   readonly secrets: SecretFiles;
   readonly volumes: VolumeStore;
+  /** If absent, anonymous volumes are deleted with their task. */
+  readonly anonymousCopies?: AnonymousCopies;
   /** Directories of the node that are hidden from tasks with a mount namespace. */
   readonly hidden: () => readonly string[];
   /** Replaces the sources of mounts that stand for something of the node's, such as its API. */

@@ -313,7 +313,12 @@ export class ProcessEngine implements TaskEngine {
     this.#deps.cgroups.remove(taskId);
     this.#deps.secrets.remove(taskId);
     void this.#releaseVolumes(taskId);
-    this.#background("remove", taskId, () => this.#deps.files.remove(taskId));
+    this.#background("remove", taskId, () => this.#removeFiles(taskId));
+  }
+
+  async #removeFiles(taskId: TaskId): Promise<void> {
+    const isRetired = await this.#deps.anonymousCopies?.retire(this.directory(taskId));
+    await this.#deps.files.remove(taskId, isRetired === false);
   }
 
   /** Releases all resources without touching any task (E4), for tests and planned restarts. */
@@ -443,7 +448,7 @@ export class ProcessEngine implements TaskEngine {
       // Nothing ever ran here (E2): the agent prepares it again if it is still wanted.
       if (retained?.has(taskId) === true) return undefined;
       // The previous engine may still be removing it. No leftover may keep the node from starting.
-      await this.#attempt("remove", taskId, () => this.#deps.files.remove(taskId));
+      await this.#attempt("remove", taskId, () => this.#removeFiles(taskId));
       return undefined;
     }
     const { pid, startTime, bootId } = record;

@@ -182,15 +182,21 @@ export class TaskFiles {
     return (await readText(join(this.directory(task), "paused"))) === String(pid);
   }
 
-  async remove(task: TaskId): Promise<void> {
+  /** With `keepsMounts`, its anonymous volumes stay. */
+  async remove(task: TaskId, keepsMounts = false): Promise<void> {
     const home = await fs.readlink(join(this.directory(task), "home")).catch(() => undefined);
     if (home !== undefined) await fs.rm(home, { recursive: true, force: true });
     const copy = findBundleCopy(this.directory(task));
     if (copy !== undefined) await removeTree(copy);
     // A container may have changed the modes and owners of its files and volumes.
-    for (const name of [CONTAINER_DIRECTORY, "mounts"])
-      await removeTree(join(this.directory(task), name));
-    await fs.rm(this.directory(task), { recursive: true, force: true });
+    const directory = this.directory(task);
+    await removeTree(join(directory, CONTAINER_DIRECTORY));
+    if (keepsMounts) {
+      for (const name of ["stdout", "stderr"]) await fs.rm(join(directory, name), { force: true });
+      return;
+    }
+    await removeTree(join(directory, "mounts"));
+    await fs.rm(directory, { recursive: true, force: true });
   }
 }
 

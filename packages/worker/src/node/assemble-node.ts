@@ -39,7 +39,7 @@ import { createOverlayAttachments, createStandaloneRuntime } from "./open-standa
 import { endRemovedManager } from "./removed-manager.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
-import { buildTaskDefaults, openContent, openTaskRuntime } from "./task-runtime.ts";
+import { buildTaskDefaults, openContent, openTaskRuntime, retireVolumes } from "./task-runtime.ts";
 import { listVolumeCapabilities, NodeVolumeJobs } from "./volume-jobs.ts";
 
 /** What a node needs from the process that runs it. */
@@ -233,6 +233,7 @@ function createWorker(
     taskDefaults: parts.defaults,
     volumeDisk: base.volumes.inventory,
     volumeJobs: jobs.host,
+    endedForGood: (task) => void retireVolumes(runtime, task),
     ingress: readIngressFile(stateDir),
     ...parts.description,
     isSigned: (table) => renewer.isSigned(table, isDenied),
@@ -279,6 +280,7 @@ function createApi(
     defaults,
     engine: runtime.engine,
     volumes: runtime.base.volumes,
+    anonymousCopies: runtime.anonymousCopies,
     volumeReporter: worker.volumeReporter,
     readStandby: parts.jobs.readStandby,
     machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),

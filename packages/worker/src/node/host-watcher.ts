@@ -10,11 +10,12 @@ import { isDeepStrictEqual } from "node:util";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { MachineFault } from "@skein/common/model/machine-fault";
-import type { NodeDescription, UnnamedMount } from "@skein/common/model/node";
+import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
+import { type MountReport } from "../api/unnamed-mounts.ts";
 import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "../engine/disk-space.ts";
 import { optionOrDefault } from "./command-line.ts";
 import {
@@ -57,7 +58,7 @@ export class HostWatcher {
   #saved: Followed | undefined;
   #timer: NodeJS.Timeout | undefined;
   #disk: DiskLevel = "enough";
-  #mounts: UnnamedMount[] = [];
+  #mounts: MountReport = {};
   #isClosed = false;
   #lastError = "";
 
@@ -75,12 +76,12 @@ export class HostWatcher {
   }
 
   /** The part of the node's description that can change. */
-  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow" | "mounts"> {
+  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow"> & MountReport {
     return {
       hostname: this.#followed.name,
       ...(this.#disk === "full" && { diskFull: true }),
       ...(this.#disk === "low" && { diskLow: true }),
-      ...(this.#mounts.length > 0 && { mounts: this.#mounts }),
+      ...this.#mounts,
     };
   }
 
@@ -126,7 +127,7 @@ export class HostWatcher {
     setTimeout(() => this.#options.moved(), RESTART_DELAY_MS);
   }
 
-  setMounts(mounts: UnnamedMount[]): void {
+  setMounts(mounts: MountReport): void {
     this.#mounts = mounts;
     this.#options.changed();
   }

@@ -133,6 +133,7 @@ export async function stopNode(
   await standalone.close();
   await planes.plane?.close(keep);
   runtime.engine.close();
+  runtime.anonymousCopies.close();
   peers.network.close("this worker is stopping");
   await Promise.allSettled([planes.dataPlane.close(keep)]);
 }

@@ -5,12 +5,14 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
+import { taskName } from "@skein/common/model/task";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
 import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
+import { type Assignment } from "@skein/common/wire/dispatch-messages";
 import { getGatewayAddress } from "../agent/address.ts";
 import { toRunMount } from "../agent/run-mounts.ts";
 import type { AgentTask } from "../agent/task.ts";
@@ -26,6 +28,7 @@ import { TaskNamespaces } from "../engine/mounts/namespaces.ts";
 import { SecretFiles } from "../engine/mounts/secrets.ts";
 import type { ProcessEngineOptions } from "../engine/process-engine.ts";
 import { createProcessEngine, type ProcessEngine } from "../engine/process-engine.ts";
+import { AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
 import { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
@@ -52,6 +55,7 @@ export interface TaskRuntime {
   readonly base: EngineBase;
   readonly cgroups: Cgroups;
   readonly engine: ProcessEngine;
+  readonly anonymousCopies: AnonymousCopies;
   readonly watchdog: GuardProcessWatchdog;
   /** Undefined without local restarts. */
   readonly keptFiles: KeptFileStore | undefined;
@@ -84,13 +88,31 @@ export function openTaskRuntime(
     spawner: new URL("./spawner.mjs", entry),
   };
   const directory = join(stateDir, TASKS_DIRECTORY);
+  const anonymousCopies = new AnonymousCopies(base.volumes, log);
   return {
     base,
+    anonymousCopies,
     cgroups,
     keptFiles: openKeptFiles(stateDir, secrets, log),
-    engine: createProcessEngine({ ...base, directory, cgroups, secrets, stalls, prepareContainer }),
+    engine: createProcessEngine({
+      ...base,
+      directory,
+      cgroups,
+      secrets,
+      stalls,
+      prepareContainer,
+      anonymousCopies,
+    }),
     watchdog: new GuardProcessWatchdog(directory, new URL("./guard.mjs", entry), log),
   };
+}
+
+export function retireVolumes(
+  { anonymousCopies, engine }: TaskRuntime,
+  task: Assignment,
+): Promise<boolean> {
+  const ended = { name: taskName(task), uncovered: task.uncovered };
+  return anonymousCopies.retire(engine.directory(task.taskId), ended);
 }
 
 /** Tasks that an earlier release has started need their disks at the next boot too. */

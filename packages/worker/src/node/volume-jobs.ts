@@ -1,6 +1,7 @@
 /** Connects the parts that run volume jobs. A node that never gets a job loads none of them. */
 import { must } from "@skein/common/assert";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { ANONYMOUS_COPIES_CAPABILITY } from "@skein/common/model/anonymous-copy";
 import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import type { JobHost } from "../agent/volumes/job-runner.ts";
@@ -14,7 +15,11 @@ import type { NodeStatus } from "./context.ts";
 export function listVolumeCapabilities(cgroups: Cgroups): readonly string[] {
   if (!HAS_PROCFS) return [];
   const canFreeze = cgroups.checkFreezer() === undefined;
-  return [VOLUME_JOBS_CAPABILITY, ...(canFreeze ? [SNAPSHOTS_CAPABILITY] : [])];
+  return [
+    VOLUME_JOBS_CAPABILITY,
+    ANONYMOUS_COPIES_CAPABILITY,
+    ...(canFreeze ? [SNAPSHOTS_CAPABILITY] : []),
+  ];
 }
 
 export class NodeVolumeJobs {

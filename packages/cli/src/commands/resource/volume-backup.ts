@@ -22,6 +22,7 @@ import {
   printJson,
   printNotice,
 } from "../shared/target.ts";
+import { findAnonymousCopy } from "./volume-anonymous.ts";
 import {
   chooseOnlyCopy,
   chooseReplacedCopy,
@@ -68,10 +69,7 @@ export async function backUpVolume(volume: string, file: string, flags: Flags): 
   const copy =
     flags.copy === undefined
       ? await locateVolume(op, flags.node, "no reachable node has it")
-      : toArchiveSource(
-          op,
-          findCopy({ ...op, list: await fetchVolumeSets(op.api, what) }, flags.copy).copy,
-        );
+      : await locateCopy(op, flags.copy);
   // With --node, the user can still save a directory that has taken a missing copy's place.
   const unreadable = flags.node === undefined ? explainUnreadableCopy(copy) : undefined;
   if (unreadable) throw new CommandError(`Cannot ${what}: ${unreadable}\nRun: skein status`);
@@ -130,6 +128,11 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   const files = isCopyLost(previous) ? "" : ` The files on ${previous.node} remain.`;
   printNotice(`Its tasks now run on ${node}.${files}`);
   if (files) printNotice(describeForgottenCopy(previous, node));
+}
+
+async function locateCopy(begun: VolumeOperation, prefix: string): Promise<ListedCopy> {
+  const op = { ...begun, list: await fetchVolumeSets(begun.api, begun.what) };
+  return (await findAnonymousCopy(op, prefix)) ?? toArchiveSource(op, findCopy(op, prefix).copy);
 }
 
 async function locateVolume(

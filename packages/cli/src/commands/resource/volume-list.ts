@@ -1,6 +1,7 @@
 /** `skein volume ls` and `inspect`. */
 import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
 import type { ApiClient } from "../../api/client.ts";
+import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
 import { formatSize } from "../../output/text.ts";
 import { fetchMachineReport, MACHINE_QUERIES_MAX } from "../../server/machines.ts";
@@ -22,14 +23,21 @@ import {
   joinVolumeSets,
   listSetColumns,
 } from "./volume-set-columns.ts";
+import { formatCopyId } from "./volume-set-text.ts";
 import { fetchVolumeSets } from "./volume-sets.ts";
 import { fetchVolumeList } from "./volume-table.ts";
-import { joinVolumeUsage, type MeasuredCopy, type NodeVolumes } from "./volume-usage.ts";
+import {
+  joinVolumeUsage,
+  type ListedAnonymousCopy,
+  listAnonymousCopies,
+  type MeasuredCopy,
+  type NodeVolumes,
+} from "./volume-usage.ts";
 
 const ANONYMOUS_NAME = /^[0-9a-f]{64}$/;
 
 export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean }): Promise<void> {
-  const { copies, list } = await measureCopies(flags, "list volumes");
+  const { copies, list, anonymous } = await measureCopies(flags, "list volumes");
   const isAll = flags.all === true;
   if (flags.json === true) return printJson(toSlotRows(copies, isAll));
   const columns = listSetColumns(copies, list.now);
@@ -49,6 +57,15 @@ export async function listVolumes(flags: GlobalFlags & { readonly all?: boolean 
   );
   for (const line of [...describeOperations(list), ...describeUnusedStandbys(list)])
     printNotice(line);
+  for (const copy of anonymous) printNotice(describeAnonymousCopy(copy, list.now));
+}
+
+function describeAnonymousCopy(copy: ListedAnonymousCopy, now: number): string {
+  const { task, volume, ranMs, retiredAt } = copy;
+  return (
+    `${task} ended ${formatAge(now - retiredAt)} ago, after ${formatAge(ranMs)}. ` +
+    `To get its data back within a week: skein volume promote ${volume} --copy ${formatCopyId(copy)}`
+  );
 }
 
 export async function inspectVolumes(names: readonly string[], flags: GlobalFlags): Promise<void> {
@@ -86,15 +103,21 @@ function listUsers({ slots, usedBy }: MeasuredCopy): readonly string[] {
 async function measureCopies(
   flags: GlobalFlags,
   what: string,
-): Promise<{ readonly copies: readonly CopyInSet[]; readonly list: VolumeSetList }> {
+): Promise<{
+  readonly copies: readonly CopyInSet[];
+  readonly list: VolumeSetList;
+  readonly anonymous: readonly ListedAnonymousCopy[];
+}> {
   const api = await connectApi(flags, what);
   const { copies } = await fetchVolumeList(api, what);
   const list = await fetchVolumeSets(api, what);
-  const measured = joinVolumeUsage(copies, await measureNodes(api, what));
-  return { copies: joinVolumeSets(measured, list.sets), list };
+  const nodes = await measureNodes(api, what);
+  const named = joinVolumeSets(joinVolumeUsage(copies, nodes), list.sets);
+  const anonymous = listAnonymousCopies(nodes);
+  return { copies: [...named, ...anonymous], list, anonymous };
 }
 
-async function measureNodes(api: ApiClient, what: string): Promise<readonly NodeVolumes[]> {
+export async function measureNodes(api: ApiClient, what: string): Promise<readonly NodeVolumes[]> {
   const nodes = await callRoute(api, "GET /nodes", what);
   const queue = nodes.filter(({ Status }) => Status.State !== "down").values();
   const measured: NodeVolumes[] = [];
@@ -102,11 +125,12 @@ async function measureNodes(api: ApiClient, what: string): Promise<readonly Node
   const work = async (): Promise<void> => {
     for (const { ID: nodeId, Description } of queue) {
       // Measuring may take long, so a request with a short timeout finds silent nodes first.
-      const probe = await fetchMachineReport(api, nodeId);
+      const probe = await fetchMachineReport(api, nodeId, "anonymousCopies");
+      const anonymousCopies = probe.ok ? probe.value.anonymousCopies : [];
       const report = probe.ok ? await fetchMachineReport(api, nodeId, "volumes") : probe;
       const volumes = report.ok ? report.value.volumes : undefined;
       if (volumes === undefined) silent.push(Description.Hostname);
-      else measured.push({ node: Description.Hostname, nodeId, volumes });
+      else measured.push({ node: Description.Hostname, nodeId, volumes, anonymousCopies });
     }
   };
   await Promise.all(Array.from({ length: MACHINE_QUERIES_MAX }, work));

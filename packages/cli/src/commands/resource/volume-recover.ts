@@ -4,6 +4,11 @@ import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { print, printJson, printNotice } from "../shared/target.ts";
+import {
+  discardAnonymousCopy,
+  findAnonymousCopy,
+  promoteAnonymousCopy,
+} from "./volume-anonymous.ts";
 import { isCopyLost, listCurrentCopies, matchCopies } from "./volume-choice.ts";
 import { toUnlistedCopy } from "./volume-labels.ts";
 import {
@@ -21,6 +26,7 @@ import {
   discardRetiredCopy,
   followOperation,
   formatCancelCommand,
+  matchSetCopies,
   refuseOperation,
   requestSet,
   requireConsent,
@@ -37,6 +43,9 @@ type CopyFlags = SetFlags & { readonly copy?: string };
 
 export async function promoteVolume(volume: string, flags: CopyFlags): Promise<void> {
   const begun = await beginSetOperation("promote", volume, flags);
+  const anonymous = await findAnonymousCopy(begun, flags.copy);
+  if (anonymous) return promoteAnonymousCopy(begun, anonymous, flags);
+
   const { set, copy } = flags.copy === undefined ? {} : findCopy(begun, flags.copy);
   const op = selectSet(begun, flags.from ?? set?.owner?.nodeId, "--from");
   const parameters = { copy: copy?.id, "node-is-off": flags.nodeIsOff };
@@ -164,6 +173,9 @@ export async function discardVolumeCopy(
   flags: SetFlags & { readonly copy: string },
 ): Promise<void> {
   const op = await beginSetOperation("discard a copy of", volume, flags);
+  const anonymous = await findAnonymousCopy(op, flags.copy);
+  if (anonymous) return discardAnonymousCopy(op, anonymous, flags);
+
   const { set, copy } = findCopy(op, flags.copy);
   const [name = volume] = set.volumes.includes(volume) ? [volume] : set.volumes;
   const own = { ...op, volume: name, ...(set.owner && { nodeId: set.owner.nodeId }) };
@@ -183,19 +195,7 @@ export async function discardVolumeCopy(
 
 /** A retired copy, a standby, or what is left of a removed volume, by the beginning of its ID. */
 export function findCopy(op: SetOperation, prefix: string) {
-  const all = op.list.sets.flatMap((set) => {
-    const { id, volumes, standby, retired } = set;
-    const own = [{ id, node: undefined }, standby ?? []]
-      .flat()
-      .map((one) => ({ ...one, volumes, identities: [] }));
-    return [...retired, ...own]
-      .filter((copy) => [...volumes, ...copy.volumes].includes(op.volume))
-      .map((copy) => ({ set, copy }));
-  });
-  const [found, other] = all.filter(
-    ({ copy }) =>
-      prefix !== "" && [copy.id, ...copy.identities].some((id) => id.startsWith(prefix)),
-  );
+  const [found, other] = matchSetCopies(op, prefix);
   if (found !== undefined && other === undefined) return found;
   const cause = found ? `several copies begin with ${prefix}` : `it has no copy ${prefix}`;
   throw refuseOperation(op, `${cause}\nThe column COPY has the IDs. Run: skein volume ls`);

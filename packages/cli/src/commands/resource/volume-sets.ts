@@ -242,3 +242,20 @@ export function printKeptStandby(set: ListedSet | undefined): void {
   if (set && standby?.snapshot)
     printNotice(describeRetiredCopy({ ...set, ...standby, isStandby: true }));
 }
+
+/** The copies in the volume's sets whose ID, or a directory's identity, has this prefix. */
+export function matchSetCopies(op: SetOperation, prefix: string) {
+  const all = op.list.sets.flatMap((set) => {
+    const { id, volumes, standby, retired } = set;
+    const own = [{ id, node: undefined }, standby ?? []]
+      .flat()
+      .map((one) => ({ ...one, volumes, identities: [] }));
+    return [...retired, ...own]
+      .filter((copy) => [...volumes, ...copy.volumes].includes(op.volume))
+      .map((copy) => ({ set, copy }));
+  });
+  return all.filter(
+    ({ copy }) =>
+      prefix !== "" && [copy.id, ...copy.identities].some((id) => id.startsWith(prefix)),
+  );
+}

@@ -85,9 +85,17 @@ export async function prepareVolumeUpload(
 }
 
 /** The node refuses while a task or container uses the volume. */
-export async function deleteVolumeFiles(op: VolumeOperation, copy: ListedCopy): Promise<void> {
-  const deleted = await op.api.call({ method: "DELETE", path: getVolumePath(copy), timeoutMs: 0 });
-  if (!deleted.ok) throw toTransferError(op, deleted.error);
+export function deleteVolumeFiles(op: VolumeOperation, copy: ListedCopy): Promise<void> {
+  return changeVolumeFiles(op, copy, "DELETE");
+}
+
+export async function changeVolumeFiles(
+  op: VolumeOperation,
+  copy: ListedCopy,
+  method: "POST" | "DELETE",
+): Promise<void> {
+  const changed = await op.api.call({ method, path: getVolumePath(copy), timeoutMs: 0 });
+  if (!changed.ok) throw toTransferError(op, changed.error);
 }
 
 /** A node calls every transfer a move, because it does not know the command. */

@@ -1,6 +1,7 @@
 /** Joins the cluster's record of volumes with the sizes and users that their nodes report. */
 import type { MachineInfo } from "@skein/common/api/machine-info";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
+import { type AnonymousCopy, toVolumeName } from "@skein/common/model/anonymous-copy";
 import { compareNames } from "../../output/order.ts";
 import { listSlotServices, toUnlistedCopy } from "./volume-labels.ts";
 
@@ -15,6 +16,22 @@ export interface NodeVolumes {
   readonly node: string;
   readonly nodeId: string;
   readonly volumes: NonNullable<MachineInfo["volumes"]>;
+  readonly anonymousCopies?: MachineInfo["anonymousCopies"];
+}
+
+export type ListedAnonymousCopy = MeasuredCopy & Omit<AnonymousCopy, "bytes">;
+
+export function listAnonymousCopies(nodes: readonly NodeVolumes[]): readonly ListedAnonymousCopy[] {
+  return nodes.flatMap(({ node, nodeId, anonymousCopies = [] }) =>
+    anonymousCopies.map((copy) => ({
+      ...toUnlistedCopy(toVolumeName(copy.mount), { node, nodeId, nodeState: "ready" }),
+      ...copy,
+      bytes: copy.bytes < 0 ? undefined : copy.bytes,
+      copyState: "retired",
+      copyId: copy.id,
+      usedBy: [],
+    })),
+  );
 }
 
 /** Sorted by volume and node. It includes the directories that only their node knows. */

@@ -1,7 +1,8 @@
 /** `rm` for every kind of object. As in Docker, a wrong name does not stop the other removals. */
 import type { ApiClient, ApiRequest } from "../../api/client.ts";
+import { listAt } from "../../api/json-path.ts";
 import { connectApi, toCommandError } from "./requests.ts";
-import { CommandError, type GlobalFlags, print, printJson } from "./target.ts";
+import { CommandError, type GlobalFlags, print, printJson, printNotice } from "./target.ts";
 
 export interface RemovableKind {
   readonly noun: string;
@@ -35,6 +36,7 @@ export async function removeEachObject(
   for (const name of names) {
     const response = await api.call({ method: "DELETE", path: path(name), query });
     if (response.ok) {
+      for (const warning of listAt(response.value, "Warnings")) printNotice(String(warning));
       onRemoved(name);
       continue;
     }

@@ -190,6 +190,7 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
         const what = `remove stack ${name}`;
         const api = await connectApi(flags, what);
         const response = await callRoute(api, "DELETE /skein/v1/stacks/{id}", what, { id: name });
+        response.Warnings?.forEach(printNotice);
         if (flags.json === true) printJson(response);
         else printChanges(response);
       }

@@ -7,7 +7,7 @@ import {
   type ClusterStatusInput,
   listClusterProblems,
 } from "../status/cluster-status.ts";
-import { findOffsiteProblems } from "../status/offsite-problems.ts";
+import { findOffsiteProblems, findRetiredDataProblems } from "../status/offsite-problems.ts";
 import { findOldNodeProblems } from "../status/old-node-problems.ts";
 import type { RaftSummary } from "../status/problems.ts";
 import type { ApiBackend } from "./backend.ts";
@@ -44,6 +44,7 @@ function readStatusInput(backend: ApiBackend): ClusterStatusInput {
       ...findCertificateProblems(listCertificateValidities(backend), backend.wall()),
       ...findSecretProblems(backend),
       ...findOldNodeProblems(view),
+      ...findRetiredDataProblems(view),
       ...findOffsiteProblems(view, backend.wall()),
     ],
   };

@@ -2,6 +2,7 @@
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { nextCronTime } from "@skein/common/cron";
 import type { Metrics } from "@skein/common/io/metrics";
+import { describeRecovery } from "@skein/common/model/anonymous-copy";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
@@ -11,7 +12,7 @@ import {
   isStoppedByWriter,
   listDataPlaces,
 } from "../../backups/data-list.ts";
-import { type DataPlace, listReportedMounts } from "../../backups/mount-list.ts";
+import { acceptsLoss, type DataPlace, listReportedMounts } from "../../backups/mount-list.ts";
 import {
   findLastUpload,
   type OffsitePlan,
@@ -114,6 +115,20 @@ function listRisks(places: readonly DataPlace[]): readonly ClusterProblem[] {
     const cause = `its copy on ${node} is not backed up off site: ${text}`;
     return toProblem("volume-uncovered", subject, cause);
   });
+}
+
+/** No command prints a warning for a crash or an automatic rollback. */
+export function findRetiredDataProblems(view: ClusterView): readonly ClusterProblem[] {
+  return view.nodes.list().flatMap((node) =>
+    (node.description.retiredMounts ?? []).flatMap((name) => {
+      const spec = view.serviceByName(name.split(":")[0] ?? "")?.spec;
+      if (spec === undefined || acceptsLoss(spec, name)) return [];
+      const text =
+        `an ended task left data on ${nodeName(node)}, which is deleted after a week\n` +
+        `${describeRecovery(name)}\nIf it is not needed, use skein volume discard`;
+      return toProblem("volume-left-behind", { object: `volume ${name}`, name }, text);
+    }),
+  );
 }
 
 /** The lines after the first of `text` are the remedy. */

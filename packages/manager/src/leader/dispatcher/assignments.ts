@@ -19,6 +19,7 @@ import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import type { AttachedNetwork, NetworkAddress } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
+import { isOneOffJob } from "@skein/common/model/one-off";
 import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { type DesiredState, isTerminal, TASK_STATES } from "@skein/common/model/task-state";
@@ -226,8 +227,11 @@ function buildAssignment(view: ClusterView, task: Task, node: Node): Assignment 
   const stopGraceMs = resolveStopGraceMs(view, task);
   const isLonger = stopGraceMs > (task.spec.process.stopGraceMs ?? STOP_GRACE_MS_DEFAULT);
   const drainTimeoutMs = isTerminal(task.status.state) ? 0 : resolveDrainTimeoutMs(view, task);
+  const spec = view.services.get(task.serviceId)?.spec;
+  const uncovered = spec && (isOneOffJob(spec) ? "ignore" : spec.labels["skein.backup.uncovered"]);
   return {
     ...withoutSpec(assignment),
+    ...(uncovered && { uncovered }),
     ...(isLonger ? { stopGraceMs } : {}),
     ...(drainTimeoutMs > 0 ? { drainTimeoutMs } : {}),
   };

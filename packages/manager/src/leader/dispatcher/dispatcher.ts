@@ -274,12 +274,14 @@ export class DispatcherMachine implements Dispatcher {
 
   /** A new or upgraded cluster raises its version only after its workers have connected. */
   private holdFaults(connection: WorkerConnection, description: NodeDescription): void {
-    const isNewer = description.mounts ?? description.faults ?? description.diskLow;
+    const { retiredMounts, mounts, faults, diskLow } = description;
+    const isNewer = retiredMounts ?? mounts ?? faults ?? diskLow;
     if (isNewer && !this.canStore(description)) connection.unstored = description;
     else if (connection.unstored !== undefined) connection.unstored = undefined;
   }
 
-  private canStore({ mounts }: NodeDescription): boolean {
+  private canStore({ mounts, retiredMounts }: NodeDescription): boolean {
+    if (retiredMounts) return hasFeature(this.view.cluster, "retiredMounts");
     return hasFeature(this.view.cluster, mounts ? "backupChecks" : "machineFaults");
   }
 

@@ -13,8 +13,7 @@ import { decodeJson } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
-import * as v from "valibot";
-import { CONTAINER_PID_FILE } from "../../engine/container/container.ts";
+import { CONTAINER_PID_FILE, ociMountsSchema } from "../../engine/container/container.ts";
 import {
   ContainerFiles,
   type FileMount,
@@ -32,16 +31,6 @@ const MOUNT = `mkdir -p -m 755 ../upper work rootfs &&
 how=userxattr,nodev,lowerdir=$1,upperdir=../upper,workdir=work &&
 ${OVERLAY_MOUNT} -o "$how" overlay rootfs &&
 echo mounted && read -r _`;
-
-const configSchema = v.object({
-  mounts: v.array(
-    v.object({
-      destination: v.string(),
-      source: v.string(),
-      options: v.optional(v.array(v.string()), []),
-    }),
-  ),
-});
 
 export async function withContainerFiles<T>(
   deps: ContainerDeps,
@@ -133,7 +122,8 @@ async function listMounts(
     const isLocked = listVolumeRestrictions(volume?.options ?? {}).includes("ro");
     await add(target, path.value, readOnly || isLocked, subpath);
   }
-  for (const { destination, source, options } of decodeJson(configSchema, written)?.mounts ?? []) {
+  for (const { destination, source, options } of decodeJson(ociMountsSchema, written)?.mounts ??
+    []) {
     if (/^\/(proc|sys|dev)(\/|$)/.test(destination)) continue;
     // A subpath has no origin, and so keeps its entry from the spec.
     const path = getMountOrigin(directory, source);

@@ -1,6 +1,7 @@
 /** The files that `crun` keeps for a task's container, and the arguments that name them. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import * as v from "valibot";
 import { CONTAINER_DIRECTORY } from "../task-files.ts";
 
 /** All containers use this id, since each has its own `crun` state directory. */
@@ -42,3 +43,14 @@ export function readContainerPid(directory: string): number | undefined {
     read(PROGRAM_PID_FILE) ?? Object(read(CRUN_STATE_DIRECTORY, CRUN_CONTAINER_ID, "status")).pid;
   return Number.isInteger(pid) && pid > 1 ? pid : undefined;
 }
+
+/** A part of the `config.json` that `crun` gets. */
+export const ociMountsSchema = v.object({
+  mounts: v.array(
+    v.object({
+      destination: v.string(),
+      source: v.string(),
+      options: v.optional(v.array(v.string()), []),
+    }),
+  ),
+});

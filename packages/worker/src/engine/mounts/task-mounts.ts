@@ -1,6 +1,5 @@
 /** Plans a task's mounts: resolves its volumes and writes its text files. */
 
-import { createHash } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import {
@@ -11,6 +10,7 @@ import {
 import { fail, ok, type Result } from "@skein/common/result";
 import type { RunSpec, TaskMount, VolumeSubpath } from "../engine.ts";
 import { chownVolume, type VolumeStore } from "../volumes/store.ts";
+import { locateAnonymousVolume } from "./anonymous-volumes.ts";
 import { type NodeDnsFiles, planDnsFiles } from "./dns-files.ts";
 import { containsPath, type MountPlan, type PlannedMount } from "./mount-plan.ts";
 import type { FileOwner } from "./secrets.ts";
@@ -108,14 +108,14 @@ function keepDirectory(
 
 async function findVolume(
   mount: Extract<TaskMount, { readonly kind: "volume" }>,
-  { taskId }: RunSpec,
+  { taskId, name: task }: RunSpec,
   { directory, volumes, owner, scriptOwner }: TaskMountDeps,
 ): Promise<Result<PlannedMount, string>> {
   const { name, labels, options: wanted, target, readOnly, group } = mount;
   const settings = { ...(readOnly && { readOnly }), ...planSubpath(mount, scriptOwner) };
   const rest = { kind: "bind", volume: true, target, ...settings } as const;
   if (name === "" && wanted === undefined) {
-    return ok({ ...rest, source: await openAnonymousVolume(directory, target, owner) });
+    return ok({ ...rest, source: await openAnonymousVolume(directory, task, target, owner) });
   }
   const shared = group === undefined ? owner : { ...owner, group };
   const volume =
@@ -142,18 +142,18 @@ async function findVolume(
   });
 }
 
-/** Named after its target, so that a task that starts again finds its files. */
-export function locateAnonymousVolume(directory: string, target: string): string {
-  const digest = createHash("sha256").update(target).digest("hex");
-  return join(directory, "mounts", `volume-${digest.slice(0, 16)}`);
-}
-
-async function openAnonymousVolume(directory: string, target: string, owner: FileOwner) {
+async function openAnonymousVolume(
+  directory: string,
+  task: string,
+  target: string,
+  owner: FileOwner,
+) {
   const path = locateAnonymousVolume(directory, target);
   await fs.mkdir(path, { recursive: true });
   // A container may have given the directory to a user whose files the worker cannot read.
   const names = await fs.readdir(path).catch(() => undefined);
   if (names?.length !== 0) return path;
+  await fs.writeFile(`${path}.json`, JSON.stringify({ task, target }), { flush: true });
   await fs.chmod(path, 0o755);
   await chownVolume(path, owner);
   return path;

@@ -308,7 +308,7 @@ export async function chownVolume(path: string, { uid, gid, group }: VolumeOwner
 }
 
 /** Returns the new path, which the next worker sweeps. A full disk may have no room for it. */
-function setAside(directory: string): string | undefined {
+export function setAside(directory: string): string | undefined {
   const aside = join(dirname(directory), `${INCOMING}${process.hrtime.bigint()}`);
   try {
     renameSync(directory, aside);

@@ -14,7 +14,7 @@ import type { ServiceSpecContext } from "../../engine/service-spec.ts";
 import { adaptDirectUpdate } from "../../held-changes.ts";
 import { resolveService } from "../../resolve.ts";
 import { findPlatformError } from "../../service-platforms.ts";
-import { listServiceWarnings } from "../../service-warnings.ts";
+import { listRemovalWarnings, listServiceWarnings } from "../../service-warnings.ts";
 import {
   buildServiceCreate,
   buildServiceUpdate,
@@ -159,11 +159,13 @@ const serviceRemove = idempotentWrite(
   () => empty(),
   async (backend, request) => {
     const service = orThrow(resolveService(backend.view, request.subject));
+    const Warnings = listRemovalWarnings(backend.view, [service.spec.name]);
     const written = await proposeWrite(backend, request, {
       command: { kind: "remove-service", serviceId: service.id },
       operation: `removal of service ${service.spec.name}`,
     });
-    return written.ok ? empty() : written.error;
+    if (!written.ok) return written.error;
+    return Warnings.length > 0 ? json({ Warnings }) : empty();
   },
 );
 

@@ -12,6 +12,7 @@ import { versionToPropose } from "../../../replication/encode-command.ts";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
 import { unsupportedCommandVersion } from "../../../store/errors.ts";
+import { listRemovalWarnings } from "../../service-warnings.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import {
   buildRollbackRequest,
@@ -71,10 +72,15 @@ const stackRemove = idempotentWrite(
   async (backend, request) => {
     const removal = orThrow(planStackRemoval(request.subject, buildContext(backend)));
     const { command, changes } = removal;
+    const services = changes.flatMap(({ kind, name }) => (kind === "service" ? name : []));
+    const Warnings = listRemovalWarnings(backend.view, services);
     const operation = `removal of stack ${request.subject}`;
     const written = await proposeWrite(backend, request, { command, operation });
     return written.ok
-      ? typedJson<"DELETE /skein/v1/stacks/{id}">({ Changes: changes.map(changeToJson) })
+      ? typedJson<"DELETE /skein/v1/stacks/{id}">({
+          Changes: changes.map(changeToJson),
+          ...(Warnings.length > 0 && { Warnings }),
+        })
       : written.error;
   },
 );

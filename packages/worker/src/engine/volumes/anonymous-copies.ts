@@ -1,0 +1,183 @@
+/**
+ * Keeps the anonymous volumes of ended tasks. `volumes/.anonymous/ID` is laid out like a volume,
+ * and also has `copy.json`.
+ *
+ * Invariants:
+ *   K1. At every instant, the task's directory or the copy's `_data` has all the files.
+ *   K2. The ID follows from the volume, so a second attempt completes the same copy.
+ */
+import { createHash } from "node:crypto";
+import { existsSync, promises as fs, renameSync } from "node:fs";
+import { join } from "node:path";
+import type { Log } from "@skein/common/io/log";
+import { type AnonymousCopy, anonymousCopySchema } from "@skein/common/model/anonymous-copy";
+import { decodeJson } from "@skein/common/schema";
+import { removeTree } from "@skein/common/system/bundle/unpack";
+import { syncPath } from "@skein/common/system/fs/replace-file";
+import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
+import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
+import { ANONYMOUS_RETENTION_MS } from "../../limits.ts";
+import {
+  type EndedTask,
+  inspectEndedVolume,
+  listAnonymousVolumes,
+} from "../mounts/anonymous-volumes.ts";
+import { selectSurplusCopy } from "./retention.ts";
+import { flushFileSystem, INCOMING, setAside, type VolumeStore } from "./store.ts";
+
+export const ANONYMOUS = ".anonymous";
+const SWEEP_MS = 60_000;
+
+export class AnonymousCopies {
+  readonly #store: VolumeStore;
+  readonly #log: Log;
+  readonly #root: string;
+  readonly #copies = new Map<string, AnonymousCopy>();
+  /** The directories of tasks whose volumes could not be retired, as on a full disk. */
+  readonly #failed = new Map<string, EndedTask | undefined>();
+  readonly #timer = setInterval(() => this.sweep(), SWEEP_MS).unref();
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(store: VolumeStore, log: Log) {
+    this.#store = store;
+    this.#log = log;
+    this.#root = join(store.root, ANONYMOUS);
+    void this.sweep();
+  }
+
+  list(): AnonymousCopy[] {
+    return [...this.#copies.values()].sort((a, b) => a.retiredAt - b.retiredAt);
+  }
+
+  /** The task must never start again. Returns false if its directory may still have data. */
+  async retire(directory: string, ended?: EndedTask): Promise<boolean> {
+    try {
+      // Other tasks do not wait behind a long copy.
+      if (listAnonymousVolumes(directory).length > 0) {
+        await this.#enqueue(async () => {
+          for (const path of listAnonymousVolumes(directory)) await this.#keep(path, ended);
+        });
+      }
+      this.#failed.delete(directory);
+      return true;
+    } catch (error) {
+      this.#log.write("error", "cannot retire a volume", { directory, error: String(error) });
+      this.#failed.set(directory, ended ?? this.#failed.get(directory));
+      return false;
+    }
+  }
+
+  /** Turns the copy into a named volume. The rename fails if that exists. */
+  promote(id: string, name: string): Promise<void> {
+    const { root, access } = this.#store;
+    return this.#enqueue(async () => {
+      access.beginChange(name);
+      renameSync(join(this.#root, id), join(root, name));
+      this.#copies.delete(id);
+      await syncPath(root);
+      await fs.rm(join(root, name, "copy.json"));
+    });
+  }
+
+  discard(id: string): Promise<void> {
+    return this.#enqueue(() => this.#delete(id, "discarded"));
+  }
+
+  /** Finds the copies on the disk, deletes the expired ones, and repeats what has failed. */
+  async sweep(now = Date.now()): Promise<void> {
+    await this.#enqueue(async () => {
+      for (const id of await fs.readdir(this.#root).catch(() => [])) {
+        await this.#sweepCopy(id, now).catch((error: unknown) =>
+          this.#log.write("error", "cannot sweep a retired copy", { id, error: String(error) }),
+        );
+      }
+    });
+    for (const [directory, ended] of this.#failed) await this.retire(directory, ended);
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  async #sweepCopy(id: string, now: number): Promise<void> {
+    const place = join(this.#root, id);
+    if (id.startsWith(INCOMING)) return removeTree(place);
+    const copy = this.#copies.get(id) ?? (await readCopy(place));
+    if (copy === undefined) return;
+    this.#copies.set(id, copy);
+    if (now - copy.retiredAt > ANONYMOUS_RETENTION_MS) await this.#delete(id, "expired");
+  }
+
+  async #keep(path: string, ended: EndedTask | undefined): Promise<void> {
+    const found = await inspectEndedVolume(path, ended);
+    if (found === undefined) return;
+
+    const { ino } = await fs.stat(path);
+    const id = createHash("sha256").update(`${path} ${ino}`).digest("hex").slice(0, 24); // K2
+    const place = join(this.#root, id);
+    const data = join(place, "_data");
+    if (!existsSync(data)) {
+      const copy = { id, ...found, retiredAt: Date.now(), bytes: await this.#store.size(path) };
+      await writeMetadata(place, copy);
+      await moveTree(path, data);
+      const surplus = selectSurplusCopy(this.list(), copy);
+      this.#copies.set(id, copy);
+      this.#log.write("info", "anonymous volume retired", copy);
+      if (surplus) await this.#delete(surplus.id, "too many copies");
+    }
+
+    await syncPath(place); // K1
+    await removeTree(path);
+    // `docker cp` still finds the ended task's files.
+    await fs.symlink(data, path);
+  }
+
+  async #delete(id: string, reason: string): Promise<void> {
+    this.#log.write("info", "retired copy deleted", { reason, ...this.#copies.get(id) });
+    this.#copies.delete(id);
+    const place = join(this.#root, id);
+    await removeTree(setAside(place) ?? place);
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(work);
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+}
+
+async function readCopy(place: string): Promise<AnonymousCopy | undefined> {
+  if (!existsSync(join(place, "_data"))) return undefined;
+  return decodeJson(anonymousCopySchema, await fs.readFile(join(place, "copy.json"), "utf8"));
+}
+
+async function writeMetadata(place: string, copy: AnonymousCopy): Promise<void> {
+  const write = (name: string, text: string) =>
+    fs.writeFile(join(place, name), text, { flush: true });
+  await fs.mkdir(place, { recursive: true, mode: 0o700 });
+  await fs.chmod(place, 0o755);
+  await write("identity", copy.id);
+  await write("volume.json", JSON.stringify({ createdAt: copy.retiredAt, labels: {} }));
+  await write("copy.json", JSON.stringify(copy));
+  for (const parent of [".", "..", "../..", "../../.."]) await syncPath(join(place, parent));
+}
+
+/** `to` appears complete or not at all. If it is on another disk, `from` stays. */
+async function moveTree(from: string, to: string): Promise<void> {
+  const run = (program: string, ...args: string[]) =>
+    waitForSuccess(startBackground(wrapInUserNamespace(program, args)));
+  const error = await fs.rename(from, to).catch((cause: NodeJS.ErrnoException) => cause);
+  if (!error) return;
+  // Without root, a directory of a container's user moves only in the user namespace.
+  if (error.code !== "EXDEV") return run("mv", "-T", from, to);
+
+  const partial = `${to}.new`;
+  try {
+    await removeTree(partial);
+    await run("cp", "-aT", from, partial);
+    await flushFileSystem(join(to, ".."));
+    await fs.rename(partial, to);
+  } finally {
+    await removeTree(partial);
+  }
+}
