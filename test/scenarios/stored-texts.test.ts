@@ -1,4 +1,4 @@
-/** The store has no field for these causes, so their texts serve as codes. Never change them. */
+/** Below command version 16, these texts are the only record of a cause. Never change them. */
 import { LOCAL_RESTART_PREFIX, MACHINE_LOST_SUFFIX } from "@skein/common/model/task";
 import { KEEPS_EXITING } from "@skein/manager/leader/link-faults";
 import { MISSED_DEADLINE_PREFIX } from "@skein/manager/leader/orchestrator/update-phase";

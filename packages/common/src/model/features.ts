@@ -119,6 +119,8 @@ export const FEATURES = {
 
   /** `retiredMounts` in a node's description. */
   retiredMounts: 16,
+  /** `machineLost`, `restartedLocally`, `keepsExiting` and `stoppedLocally`. Older rows have texts. */
+  typedCauses: 16,
   /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
   trials: 16,
   /** The outcome of a stack's revision, and the return of a failed one. */

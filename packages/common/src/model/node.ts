@@ -108,6 +108,8 @@ export const nodeStatusSchema = v.object({
    * worker announced a restart. Releases before 0.9.0 keep that value and ignore it.
    */
   cause: v.exactOptional(downCauseSchema),
+  /** The message says why its worker exits at every start. */
+  keepsExiting: v.exactOptional(v.literal(true)),
   /** The reason shown to users: "worker process exited: connection refused". Empty when ready. */
   message: shortText,
   /**

@@ -19,6 +19,10 @@ export const taskStatusSchema = v.object({
   errorCode: v.exactOptional(shortText),
   /** The kernel killed the task for lack of memory. */
   outOfMemory: v.exactOptional(v.literal(true)),
+  /** The task ran when its machine lost power or crashed. */
+  machineLost: v.exactOptional(v.literal(true)),
+  /** The message says that its node started it again, without a leader. */
+  restartedLocally: v.exactOptional(v.literal(true)),
   exitCode: v.exactOptional(count),
   pid: v.exactOptional(count),
   /** True while the running task accepts connections on its target ports, or has none. */
@@ -127,6 +131,8 @@ export const slotSchema = v.object({
   servesUntil: v.exactOptional(count),
   /** Why the last task was replaced: shown by `service ps`. */
   reason: v.exactOptional(shortText),
+  /** The reason is that its local node was stopped. */
+  stoppedLocally: v.exactOptional(v.literal(true)),
 });
 export type Slot = Decoded<typeof slotSchema>;
 /** "web.1", or "web.<node id>" for a global service, as in Docker. */
@@ -151,8 +157,8 @@ export const START_FAILED_PREFIX = "starting container failed: ";
 /** The prefix of the message of a task that its node started again under the same id. */
 export const LOCAL_RESTART_PREFIX = "restarted by its node without a leader";
 
-export function isRestartedLocally({ message }: TaskStatus): boolean {
-  return message.startsWith(LOCAL_RESTART_PREFIX);
+export function isRestartedLocally({ restartedLocally, message }: TaskStatus): boolean {
+  return restartedLocally ?? message.startsWith(LOCAL_RESTART_PREFIX);
 }
 
 /** The suffix of a warning that waiting may cure. Managers up to 0.2.0 decide by it. */

@@ -73,7 +73,15 @@ export class LinkFaultReporter {
     const { session, state, cause } = status;
     const kept = state === "down" && cause !== undefined ? cause : "silent";
     this.#deps.propose(
-      { kind: "set-node-state", nodeId, session, state: "down", message, cause: kept },
+      {
+        kind: "set-node-state",
+        nodeId,
+        session,
+        state: "down",
+        message,
+        cause: kept,
+        keepsExiting: true,
+      },
       () => undefined,
     );
   }

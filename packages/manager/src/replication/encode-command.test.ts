@@ -96,6 +96,39 @@ describe("a command as an entry", () => {
     }
   });
 
+  it("holds typed causes and retired mounts only when every manager knows them", () => {
+    const join = joinNode("n1");
+    const ended = report("t1", "n1", "failed");
+    const causes = { machineLost: true, restartedLocally: true } as const;
+    const items = ended.items.map((item) => ({ ...item, status: { ...item.status, ...causes } }));
+    const down = {
+      kind: "set-node-state",
+      nodeId: join.nodeId,
+      state: "down",
+      message: "",
+      cause: "silent",
+    } as const;
+    const slot = {
+      slot: 1,
+      generation: 0,
+      taskId: taskId("t1"),
+      taskIndex: 1,
+      desired: "running",
+      failures: 0,
+    } as const;
+    const fill = { kind: "fill-slots", serviceId: serviceId("web"), items: [slot] } as const;
+    const pairs: readonly (readonly [Command, Command])[] = [
+      [join, { ...join, description: { ...join.description, retiredMounts: ["db:/a"] } }],
+      [ended, { ...ended, items }],
+      [down, { ...down, keepsExiting: true }],
+      [fill, { ...fill, items: [{ ...slot, stoppedLocally: true }] }],
+    ];
+    for (const [plain, newer] of pairs) {
+      expect(stripNewerFields(newer, 15)).to.deep.equal(plain);
+      expect(stripNewerFields(newer, 16)).to.deep.equal(newer);
+    }
+  });
+
   it("holds a node's mounts only when every manager knows that field", () => {
     const plain = joinNode("n1");
     const command = { ...plain, description: { ...plain.description, mounts: [{ name: "/a" }] } };

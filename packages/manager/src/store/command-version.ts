@@ -134,7 +134,9 @@ export function requiredCommandVersion(command: Command): number {
 }
 
 function stripStatus(reported: TaskStatus, version: number): TaskStatus {
-  const { errorCode: _error, outOfMemory: _outOfMemory, ...rest } = reported;
+  const { machineLost: _lost, restartedLocally: _restarted, ...coded } = reported;
+  if (version >= FEATURES.messageCodes) return coded;
+  const { errorCode: _error, outOfMemory: _outOfMemory, ...rest } = coded;
   const { warningCode: _warning, warningPorts: _ports, ...known } = rest;
   if (version >= FEATURES.healthOutput) return known;
   const { output: _output, ...status } = known;
@@ -146,7 +148,7 @@ function stripStatus(reported: TaskStatus, version: number): TaskStatus {
  * change.
  */
 export function stripNewerFields(command: Command, version: number): Command {
-  if (command.kind === "report-tasks" && version < FEATURES.messageCodes) {
+  if (command.kind === "report-tasks" && version < FEATURES.typedCauses) {
     const items = command.items.map(({ taskId, status }) => ({
       taskId,
       status: stripStatus(status, version),
@@ -163,9 +165,16 @@ export function stripNewerFields(command: Command, version: number): Command {
     const { failedTask: _failedTask, ...status } = named;
     return { ...command, status: version < FEATURES.failedTask ? status : named };
   }
-  if (command.kind === "set-node-state" && version < FEATURES.fallbacks) {
-    const { cause: _cause, ...known } = command;
-    return known;
+  if (command.kind === "fill-slots" && version < FEATURES.typedCauses) {
+    return {
+      ...command,
+      items: command.items.map(({ stoppedLocally: _stopped, ...item }) => item),
+    };
+  }
+  if (command.kind === "set-node-state" && version < FEATURES.typedCauses) {
+    const { keepsExiting: _exits, ...caused } = command;
+    const { cause: _cause, ...known } = caused;
+    return version < FEATURES.fallbacks ? known : caused;
   }
   if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
   if (version >= FEATURES.retiredMounts) return command;

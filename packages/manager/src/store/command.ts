@@ -92,6 +92,7 @@ const simpleCommandSchema = variant("kind", [
     state: nodeStateSchema,
     message: shortText,
     cause: v.exactOptional(downCauseSchema),
+    keepsExiting: v.exactOptional(v.literal(true)),
   }),
   v.object({
     kind: v.literal("update-node"),
@@ -243,6 +244,7 @@ const simpleCommandSchema = variant("kind", [
         keepsFallback: v.exactOptional(v.literal(true)),
         /** The new task gets the spec of the slot's previous task, and not the service's. */
         keepsVersion: v.exactOptional(v.literal(true)),
+        stoppedLocally: v.exactOptional(v.literal(true)),
         /** The node of a new slot of a global service. An existing slot keeps its node. */
         pinnedTo: v.exactOptional(id<NodeId>()),
       }),

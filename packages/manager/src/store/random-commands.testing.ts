@@ -121,11 +121,12 @@ const MAKERS: readonly Maker[] = [
     description: certified(view, { a, b }),
     session: sessionId(`x${b % 2}`),
   }),
-  (_view, { a, b, flag }) => ({
+  (view, { a, b, flag }) => ({
     kind: "set-node-state",
     nodeId: node(a),
     state: pick(["down", "ready", "unknown"] as const, b, "ready"),
     message: "",
+    ...(hasCauses(view, b) && { keepsExiting: true }),
     ...(flag ? { session: sessionId(`x${b % 2}`) } : {}),
   }),
   (view, { a, b, off }) => ({
@@ -408,12 +409,17 @@ function reportTasks(view: ClusterView, { a, items }: Draw): Command {
         message: pick(TEXTS, item.b, ""),
         ...(item.off === 0 ? { inRotation: item.a % 2 === 0 } : { exitCode: 1 }),
         ...(hasCodes(view, item.a) && CODES),
+        ...(hasCauses(view, item.b) && { machineLost: true, restartedLocally: true }),
       },
     })),
   };
 }
 
 const CODES = { errorCode: "e", outOfMemory: true, warningCode: "w", warningPorts: [80] } as const;
+
+function hasCauses({ cluster }: ClusterView, n: number): boolean {
+  return n % 3 === 0 && hasFeature(cluster, "typedCauses");
+}
 
 function hasCodes({ cluster }: ClusterView, n: number): boolean {
   return n % 2 === 0 && hasFeature(cluster, "messageCodes");

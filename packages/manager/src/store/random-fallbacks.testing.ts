@@ -31,6 +31,8 @@ function replaceOnSuspicion(view: ClusterView, { a, b }: Numbers): Command {
     desired: "running",
     failures: 0,
     keepsFallback: true,
+    ...(b % 2 === 0 &&
+      hasFeature(view.cluster, "typedCauses") && { stoppedLocally: true as const }),
   } as const;
   return { kind: "fill-slots", serviceId: task.serviceId, items: [item] };
 }

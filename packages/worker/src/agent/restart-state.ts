@@ -143,9 +143,17 @@ export function toReportedStatus(saved: RestartRecord, status: TaskStatus): Task
   const message = `${LOCAL_RESTART_PREFIX}${times} after ${after}`;
   const state = hasRun ? "running" : "starting";
   if (TASK_STATES[status.state] < TASK_STATES[state]) {
-    return { state, at: status.at, message, ...(hasRun && { inRotation: false }) };
+    return {
+      state,
+      at: status.at,
+      message,
+      restartedLocally: true,
+      ...(hasRun && { inRotation: false }),
+    };
   }
-  return STEADY_MESSAGES.has(status.message) ? { ...status, message } : status;
+  return STEADY_MESSAGES.has(status.message)
+    ? { ...status, message, restartedLocally: true }
+    : status;
 }
 
 const STEADY_MESSAGES = new Set(["started", "healthy", "adopted"]);

@@ -59,6 +59,7 @@ export function buildFinalStatus(
     error,
     errorCode,
     exitCode,
+    ...(isLost && { machineLost: true }),
     ...(outOfMemory && { outOfMemory }),
   };
 }

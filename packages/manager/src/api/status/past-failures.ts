@@ -50,7 +50,7 @@ function findSlowCrashLoop(
   for (const task of listNotableTasks(view, service)) {
     const { status, stateSince, runningSince = stateSince, slot } = task;
     if (status.state !== "failed" || task.taskIndex !== taskIndex) continue;
-    if (status.error?.endsWith(MACHINE_LOST_SUFFIX) === true) continue;
+    if (status.machineLost ?? status.error?.endsWith(MACHINE_LOST_SUFFIX)) continue;
     if (stateSince - runningSince < RESTART_STABLE_MS) continue;
     if (now - stateSince > SLOW_LOOP_WINDOW_MINUTES * 60_000) continue;
     bySlot.set(slot, [...(bySlot.get(slot) ?? []), task]);

@@ -214,9 +214,10 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
     return [{ ...aboutNode("node-down", node), problem, remedy }];
   }
   const why = node.status.message === "" ? "" : `: ${node.status.message}`;
-  const first = node.status.message.startsWith(KEEPS_EXITING)
-    ? { remedy: `run skein status on ${name}` }
-    : suggestStart(view, [node]);
+  const first =
+    (node.status.keepsExiting ?? node.status.message.startsWith(KEEPS_EXITING))
+      ? { remedy: `run skein status on ${name}` }
+      : suggestStart(view, [node]);
   return [
     {
       ...aboutNode("node-down", node),

@@ -27,6 +27,7 @@ export interface ReplacementTask {
   readonly keepsFallback?: true;
   /** The new task gets the old task's version (trial.ts). */
   readonly keepsVersion?: true;
+  readonly stoppedLocally?: true;
   readonly reason: string;
 }
 

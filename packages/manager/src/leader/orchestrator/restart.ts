@@ -82,19 +82,17 @@ function planSuccessor(
   context: ControllerContext,
   service: Service,
   { slot, task, others }: SlotState,
-  {
-    reason: cause,
-    retry,
-    startFirst,
-    suspicion,
-  }: Extract<SlotDecision, { readonly kind: "replace" }>,
+  { reason, retry, startFirst, suspicion }: Extract<SlotDecision, { readonly kind: "replace" }>,
 ): FillSlotItem {
   const { view, now, newId } = context;
-  const reason = isStoppedLocally(view, task) ? LOCAL_STOP_REASON : cause;
   const successor = {
     taskId: taskId(newId()),
     failures: retry?.failures ?? 0,
     reason,
+    ...(isStoppedLocally(view, task) && {
+      reason: LOCAL_STOP_REASON,
+      stoppedLocally: true as const,
+    }),
     ...(task && keepsOldVersion(view, service, task) && { keepsVersion: true as const }),
   };
   if (startFirst) {

@@ -3,7 +3,7 @@
  * local node stopped goes only to a local node, so it is pending until the next `skein up`.
  *
  * The leader decides this, because it may be a joined manager that outlives the local nodes. Only
- * the slot's reason records it, until the slot's next replacement. There is nothing to undo.
+ * the slot records it, until its next replacement. There is nothing to undo.
  */
 import { isLocalNode } from "@skein/common/model/node";
 import { slotKey, type Task } from "@skein/common/model/task";
@@ -11,7 +11,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { listOwnCopies } from "../../store/volumes/copies.ts";
 import type { MachineNeed } from "./machine-needs.ts";
 
-/** Stored in slots. If the text changes, tasks that wait across an upgrade may go to any node. */
+/** Below command version 16, a slot has only this text. */
 export const LOCAL_STOP_REASON = "its local node was stopped";
 
 /** If no leader heard of the stop, the node reports later that it has shut a wanted task down. */
@@ -24,7 +24,8 @@ export function isStoppedLocally(view: ClusterView, task: Task | undefined): boo
 
 /** Removing all local nodes ends the wait, for example after `skein down --purge`. */
 export function awaitsLocalNode(view: ClusterView, { serviceId, slot, nodeId }: Task): boolean {
-  const isStopped = view.slots.get(slotKey(serviceId, slot))?.reason === LOCAL_STOP_REASON;
+  const { stoppedLocally, reason } = view.slots.get(slotKey(serviceId, slot)) ?? {};
+  const isStopped = stoppedLocally ?? reason === LOCAL_STOP_REASON;
   return isStopped && nodeId === undefined && view.nodes.list().some(isLocalNode);
 }
 

@@ -102,10 +102,17 @@ export const applySetNodeState: CommandHandler<"set-node-state"> = (draft, comma
   } else if (session !== undefined && session !== node.status.session) {
     draft.skip(command.nodeId, "node has another session");
   } else {
-    const { state, message, cause } = command;
+    const { state, message, cause, keepsExiting } = command;
     const since = nextStateSince(node.status, state, draft.ctx);
-    const { cause: _previous, ...rest } = node.status;
-    const status = { ...rest, state, message, since, ...(cause === undefined ? {} : { cause }) };
+    const { cause: _previous, keepsExiting: _exits, ...rest } = node.status;
+    const status = {
+      ...rest,
+      state,
+      message,
+      since,
+      ...(cause && { cause }),
+      ...(keepsExiting && { keepsExiting }),
+    };
     if (isDeepEqual(status, node.status)) draft.skip(command.nodeId, "unchanged");
     else draft.nodes.put({ ...node, status });
   }

@@ -66,6 +66,7 @@ function fillSlot(draft: StoreDraft, service: Service, item: FillItem): void {
     ...(servesUntil === undefined ? {} : { servesUntil }),
     ...(startAt === undefined ? {} : { startAt }),
     ...(reason === undefined ? {} : { reason }),
+    ...(item.stoppedLocally && { stoppedLocally: true }),
   };
   draft.slots.put(next);
   draft.tasks.put({

@@ -128,7 +128,9 @@ export const applySetDesiredState: CommandHandler<"set-desired"> = (draft, comma
 /** Stores the reason for a stop on the slot, because only the agent writes the task's status. */
 function storeReason(draft: StoreDraft, task: Task, reason: string): void {
   const slot = draft.slots.get(slotKey(task.serviceId, task.slot));
-  if (slot?.taskId === task.id && slot.reason !== reason) draft.slots.put({ ...slot, reason });
+  if (slot?.taskId !== task.id || slot.reason === reason) return;
+  const { stoppedLocally: _stopped, ...rest } = slot;
+  draft.slots.put({ ...rest, reason });
 }
 
 /** Names the component that may end a task in each state, without a report from its agent. */
