@@ -11,7 +11,9 @@ import { ANONYMOUS_COPIES_MAX } from "@skein/worker/limits";
 import { expect } from "chai";
 import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
-import { LocalCluster } from "../support/local-cluster.ts";
+import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
+import { Machine } from "../support/machine.ts";
 import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { needContainerNetworks } from "./busybox.ts";
@@ -104,9 +106,8 @@ describe("an image's VOLUME", function () {
   });
 });
 
-if (IS_LONG) describe("the data of a task", describeEnds);
-
-function describeEnds(this: Mocha.Suite): void {
+describe("the data of a task", function () {
+  if (!IS_LONG) return;
   this.timeout(180_000);
   useCluster(0);
   const killTasks = () => cluster.taskPids().forEach((pid) => void killProcess(pid, "SIGKILL"));
@@ -238,4 +239,61 @@ function describeEnds(this: Mocha.Suite): void {
     await skein("service rm cut");
     await expectKept("cut");
   });
-}
+});
+
+describe("a server with a task of an older release", function () {
+  if (!IS_LONG) return;
+  this.timeout(180_000);
+  let machine: Machine | undefined;
+  let release: BuiltRelease | undefined;
+  after(async () => {
+    await machine?.remove();
+    release?.remove();
+  });
+
+  it("keeps its data across a killed worker and swarm leave", async function () {
+    needContainerNetworks(this);
+    const last = RELEASES.find(({ commandVersion }) => commandVersion === 15);
+    if (last === undefined || !hasRelease(last)) {
+      process.stdout.write("skipped: it needs the history of the repository\n");
+      this.skip();
+    }
+    const server = new Machine(1);
+    machine = server;
+    release = buildRelease(last);
+    const run = async (line: string, ...rest: string[]) => {
+      const { code, text } = await server.skein(...line.split(" "), ...rest);
+      expect(code, text).to.equal(0);
+      return text;
+    };
+
+    server.root = release.root;
+    await (await server.start()).init();
+    const { archive } = makeImage(join(release.root, "image"), {
+      config: { Volumes: { "/data": {} } },
+    });
+    await run(`image load ${archive}`);
+    await run(
+      "service create --name db --stop-grace-period 10ms tools:v1 sh -c",
+      "echo 42 >/data/row; sleep 600",
+    );
+    await server.stopWorker();
+    server.root = REPOSITORY;
+    await server.start();
+    await server.kill();
+    await server.start();
+
+    await run("service update --force db");
+    await run("exec db.1 sh -c", "echo 43 >/data/row");
+    // An adopted manager cannot ask its worker to leave.
+    await server.stopWorker();
+    await server.start();
+    await run("swarm leave --force");
+    await run(`swarm init --advertise-addr ${server.address}`);
+    const listing = await until(DEADLINE_MS, "it lists copies", async () => {
+      const { text } = await server.skein("volume", "ls");
+      return text.includes("retired") ? text : undefined;
+    });
+    expect(listing.match(/^db\.data /gm), listing).to.have.length(2);
+  });
+});

@@ -119,7 +119,7 @@ export const FEATURES = {
 
   /** `retiredMounts` in a node's description. */
   retiredMounts: 16,
-  /** `machineLost`, `restartedLocally`, `keepsExiting` and `stoppedLocally`. Older rows have texts. */
+  /** `machineLost`, `restartedLocally`, `keepsExiting` and `stoppedLocally`. */
   typedCauses: 16,
   /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
   trials: 16,

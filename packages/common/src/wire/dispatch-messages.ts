@@ -64,7 +64,7 @@ export const assignmentSchema = v.object({
   stopGraceMs: v.exactOptional(count),
   /** How long a task that must stop may wait for its open HTTP requests. Absent: not at all. */
   drainTimeoutMs: v.exactOptional(count),
-  /** `skein.backup.uncovered`, sent with the order to stop. The node keeps no copy of those paths. */
+  /** `skein.backup.uncovered`, sent with the order to stop. Those paths get no retired copy. */
   uncovered: v.exactOptional(v.string()),
   /**
    * Whether the node may start the task again without a leader: false for a job's task. Leaders up

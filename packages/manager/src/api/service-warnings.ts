@@ -76,7 +76,8 @@ function listAbandonedData(
 
       const data = `the data in anonymous volume ${name} on ${node}`;
       return isKept
-        ? `no other task gets ${data}. When its task ends, it is kept for a week as a retired copy. ${describeRecovery(name)}`
+        ? `no other task gets ${data}. When its task ends, ` +
+            `it is kept for a week as a retired copy. ${describeRecovery(name)}`
         : `${data} is lost if this change ends its task. Keep such data in a named volume`;
     },
   );

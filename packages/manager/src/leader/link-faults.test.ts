@@ -22,6 +22,7 @@ describe("a worker that keeps exiting", () => {
         state: "down",
         message: MESSAGE,
         cause: "silent",
+        keepsExiting: true,
       },
     ]);
   });

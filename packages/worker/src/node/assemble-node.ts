@@ -263,7 +263,6 @@ function createApi(
 ) {
   const { stateDir, config, identity, clock, log, metrics } = context;
   const { runtime, content, planes, worker, standalone, diagnosis, recording, defaults } = parts;
-  const { images, builder } = content;
   const gossip = () => worker.gossip();
   const metricsText = async (): Promise<string> => {
     worker.report();
@@ -273,8 +272,8 @@ function createApi(
     config,
     log,
     metrics,
-    images,
-    builder,
+    images: content.images,
+    builder: content.builder,
     worker,
     standalone,
     defaults,
@@ -297,7 +296,7 @@ function createApi(
     clock,
     log,
     metrics,
-    images,
+    images: content.images,
     containers,
     audit: new AuditTrail({ stateDir, log }),
     info: () => worker.info(),

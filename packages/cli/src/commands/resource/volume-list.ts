@@ -64,7 +64,8 @@ function describeAnonymousCopy(copy: ListedAnonymousCopy, now: number): string {
   const { task, volume, ranMs, retiredAt } = copy;
   return (
     `${task} ended ${formatAge(now - retiredAt)} ago, after ${formatAge(ranMs)}. ` +
-    `To get its data back within a week: skein volume promote ${volume} --copy ${formatCopyId(copy)}`
+    "To get its data back within a week: " +
+    `skein volume promote ${volume} --copy ${formatCopyId(copy)}`
   );
 }
 

@@ -113,7 +113,7 @@ describe("retired copies of anonymous volumes", () => {
   });
 
   for (const isOtherDisk of [false, true]) {
-    it(`survive a crash before any write, on ${isOtherDisk ? "two disks" : "one disk"}`, async () => {
+    it(`survive a crash at any write, on ${isOtherDisk ? "two disks" : "one disk"}`, async () => {
       let writes = 0;
       for (let hasCrashed = true; hasCrashed; writes++) {
         const task = createTask("42", isOtherDisk ? otherDisk : root);
