@@ -6,7 +6,7 @@ import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { ERROR_CODE_HEADER } from "@skein/common/api/api-error";
+import { ERROR_CODE_HEADER, WARNINGS_HEADER } from "@skein/common/api/api-error";
 import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import { hasMessageCode } from "@skein/common/model/message-codes";
@@ -45,6 +45,8 @@ export interface ApiRequest {
   readonly once?: boolean;
   /** Aborts the request, and also a response that is still being read. */
   readonly signal?: AbortSignal;
+  /** Takes the warnings in the headers of the response. */
+  readonly warn?: (warning: string) => void;
 }
 
 /** The path of a unix socket, or a TCP address with its client certificate. */
@@ -73,7 +75,11 @@ export class ApiClient {
   /** Returns the parsed JSON body, or undefined if the body is empty. */
   async call(request: ApiRequest): Promise<Result<unknown, ApiCallError>> {
     const key = createIdempotencyKey(request);
-    const result = await readJson(await this.stream(request, key), request.isExact);
+    const response = await this.stream(request, key);
+    for (const warning of (response.ok && response.value.headersDistinct[WARNINGS_HEADER]) || []) {
+      request.warn?.(decodeURIComponent(warning));
+    }
+    const result = await readJson(response, request.isExact);
     if (!isNoLeaderError(result) || this.#endpoints.length === 1) return result;
     // A partitioned manager reports no leader, but the other managers may have one.
     const others = this.#endpoints.map((endpoint) => new ApiClient([endpoint]));

@@ -8,6 +8,8 @@ import { fail, type Result } from "../result.ts";
 
 /** Carries an error's code. The body has only the message, as in Docker. */
 export const ERROR_CODE_HEADER = "x-skein-error-code";
+/** One URL-encoded warning of `swarm init` or `join`, whose bodies have no field for it. */
+export const WARNINGS_HEADER = "x-skein-warning";
 
 export interface ApiError {
   readonly status: number;

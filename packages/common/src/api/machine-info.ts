@@ -13,6 +13,12 @@ export const SELF_NODE_ID = "self";
 /** Where a manager's port serves Skein's package to machines that want to join. */
 export const PACKAGE_DOWNLOAD_PATH = "/ca/skein.tgz";
 
+const promotionCheckSchema = v.object({
+  error: v.optional(v.string()),
+  warnings: v.optional(v.array(v.string())),
+});
+export type PromotionCheck = Decoded<typeof promotionCheckSchema>;
+
 export const upgradeStateSchema = v.object({
   to: v.string(),
   state: v.picklist(["trying", "done", "failed"]),
@@ -91,6 +97,8 @@ export const machineInfoSchema = v.object({
   upgrade: v.optional(upgradeStateSchema),
   /** With `?check=1` the node runs its probes first. Earlier releases do not. */
   checks: v.optional(machineCheckReportSchema),
+  /** With `?check=promotion&leader=ADDRESS`, the node and the managers dial each other first. */
+  promotion: v.optional(promotionCheckSchema),
   usage: v.optional(usageSchema),
   taskSizes: v.optional(v.array(v.object({ id: v.string(), bytes }))),
   volumes: v.optional(v.array(volumeSchema)),

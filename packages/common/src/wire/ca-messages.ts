@@ -3,6 +3,7 @@
  * to peers without a certificate. `GET /ca/root` returns the root certificates. `POST /ca/join`
  * takes a token and a public key. `POST /ca/renew` takes a public key from a node that shows its
  * certificate. `POST /ca/rejoin` takes a token from a node that shows an expired certificate.
+ * `POST /ca/dial-back` has a manager dial a *candidate*: a machine that is to become a manager.
  */
 
 import * as v from "valibot";
@@ -38,6 +39,30 @@ export type CertificateRenewRequest = Decoded<typeof renewRequestSchema>;
 /** The TLS handshake proves that the sender holds the node's key, so a copy of this is useless. */
 export const rejoinRequestSchema = v.object({ token: shortText, addresses });
 export type RejoinRequest = Decoded<typeof rejoinRequestSchema>;
+
+/** A node shows its certificate instead of a token. Without a target, nothing is dialled. */
+export const dialBackRequestSchema = v.object({
+  token: v.optional(shortText),
+  target: v.optional(
+    v.object({
+      host: shortText,
+      port: v.pipe(count, v.maxValue(65_535)),
+      /** The pre-shared key of the candidate's listener. */
+      key: v.pipe(base64, v.length(44)),
+    }),
+  ),
+});
+export type DialBackRequest = Decoded<typeof dialBackRequestSchema>;
+
+export const dialBackResponseSchema = v.object({
+  /** The reachable managers, with the leader first. Empty for the workers' token. */
+  managers: v.array(v.object({ nodeId: shortText, name: shortText, address: shortText })),
+  /** The source address of the request. */
+  seenAs: shortText,
+  /** Why the target could not be dialled. */
+  failure: v.optional(shortText),
+});
+export type DialBackResponse = Decoded<typeof dialBackResponseSchema>;
 
 /** Requests a client certificate for the API: `POST /skein/v1/clients`. */
 export const clientRequestSchema = v.object({

@@ -7,6 +7,7 @@
  * join yields the same node.
  */
 import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
+import { serveDialBack } from "./serve-dial-back.ts";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -230,6 +231,9 @@ export class CaServer {
       const served = await getPackageTarball();
       if (!served.ok) return caErrorResponse(503, "unreachable", served.error);
       return { status: 200, type: "application/gzip", text: served.value.tarball };
+    }
+    if (call.path === "/ca/dial-back" && call.method === "POST") {
+      return serveDialBack(call, this.#deps.backend, this.keyring, this.#deps.portMap?.());
     }
     const request = this.#decode(call);
     if (!request.ok) return toReply(request.error);

@@ -3,7 +3,11 @@
 import type { ApiError } from "@skein/common/api/api-error";
 import type { ContainerInfo } from "@skein/common/api/container";
 import type { StandaloneContainerInfo } from "@skein/common/api/container-standalone";
-import type { MachineCheckReport, MachineInfo } from "@skein/common/api/machine-info";
+import type {
+  MachineCheckReport,
+  PromotionCheck,
+  MachineInfo,
+} from "@skein/common/api/machine-info";
 import type { NodeRecording } from "@skein/common/api/skein-responses";
 import type { TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
@@ -50,6 +54,8 @@ export interface ContainerDeps {
   readonly machine?: () => MachineInfo;
   /** Runs the machine's probes. Absent outside a cluster. */
   readonly checkMachine?: () => Promise<MachineCheckReport>;
+  /** Checks that this node could vote as a manager. Absent outside a cluster. */
+  readonly checkPromotion?: (leader: string) => Promise<PromotionCheck>;
   /** What this node's processes recorded in the last `lastMs`. */
   readonly recorded: (lastMs: number) => Promise<NodeRecording>;
   /** The newest lines of this node's audit trail. */

@@ -56,6 +56,9 @@ export async function inspectMachine(deps: ContainerDeps, request: RouteRequest)
   const describe = requireOwnMachine(deps, request);
   const checks = request.query.get("check") === "1" ? await deps.checkMachine?.() : undefined;
   const parts: Record<string, unknown> = {};
+  if (request.query.get("check") === "promotion") {
+    parts["promotion"] = await deps.checkPromotion?.(request.query.get("leader") ?? "");
+  }
   for (const part of MACHINE_PARTS) {
     if (request.query.get(part) === "1") parts[part] = await MACHINE_PART_READERS[part](deps);
   }

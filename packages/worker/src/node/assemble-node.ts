@@ -4,6 +4,7 @@
  */
 
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
+import { checkPromotion } from "./manager-check.ts";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -285,6 +286,7 @@ function createApi(
     machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),
     checkMachine: () => diagnosis.check(gossip),
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
+    checkPromotion: (leader) => checkPromotion(stateDir, config, leader),
     audit: (lines) => readAuditLog(stateDir, lines),
     gossip,
     metricsText,

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { checkCandidate, describeWrongAddress } from "./manager-check.ts";
 import { mkdirSync, rmSync } from "node:fs";
 import os from "node:os";
 import { dirname, join } from "node:path";
@@ -29,9 +30,14 @@ import { pollUntil } from "@skein/common/system/poll";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { RECORDING_DIRECTORY } from "@skein/common/system/telemetry/node-recording";
-import { requestJoinCertificate as askToJoin } from "@skein/common/system/tls/ca-client";
+import {
+  type CaClientError,
+  fetchRootCertificate,
+  type IssuedIdentity,
+  requestJoinCertificate,
+} from "@skein/common/system/tls/ca-client";
 import { readCaBootstrap, writeCaBootstrap } from "@skein/common/system/tls/ca-seed";
-import { type IdentityPems, writeNodeIdentity } from "@skein/common/system/tls/identity";
+import { writeNodeIdentity } from "@skein/common/system/tls/identity";
 import { base36 } from "@skein/common/trust/base36";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { type BackupSource, RESTORE_FILE } from "@skein/common/wire/backup";
@@ -74,6 +80,8 @@ export interface MembershipRequest {
   readonly availability: Availability;
   /** The API's TCP port. With 0, the worker's `--api-port` applies, if it has one. */
   readonly apiPort: number;
+  /** Takes a warning for the user. */
+  readonly warn: (warning: string) => void;
 }
 
 export interface SwarmInitRequest extends MembershipRequest {
@@ -207,16 +215,21 @@ export async function joinCluster(
   if (!token.ok) return token;
   const failures: string[] = [];
   for (const remote of request.remotes.map(withPort)) {
-    const joined = await joinAt(options, request, remote);
+    const joined = await joinAt(options, request, remote, token.value.digest);
     if (joined.ok || !joined.error.isElsewhere) {
       return joined.ok ? joined : fail(joined.error.reason);
     }
     failures.push(joined.error.reason);
   }
-  return fail(failures.join("; "));
+  return fail([...new Set(failures)].join("; "));
 }
 
-async function joinAt(options: WorkerProcessOptions, request: SwarmJoinRequest, remote: string) {
+async function joinAt(
+  options: WorkerProcessOptions,
+  request: SwarmJoinRequest,
+  remote: string,
+  digest: string,
+) {
   const localAddress = await findLocalAddressFor(remote);
   if (localAddress === undefined) return joinError(noManager(remote), true);
   const advertised = chooseAddress(request.advertise, ok(localAddress));
@@ -226,16 +239,23 @@ async function joinAt(options: WorkerProcessOptions, request: SwarmJoinRequest, 
   const managerPort = advertised.value.port ?? listen.value.port ?? MANAGER_PORT;
   const free = await checkCanListen(listen.value.host, nodePorts(options, managerPort));
   if (!free.ok) return joinError(free.error);
-  const { host } = advertised.value;
+  const root = await fetchRootCertificate(remote, digest);
+  if (!root.ok) return caError(root.error);
+
   const { token, availability } = request;
+  const own = { host: advertised.value.host, listenHost: listen.value.host, port: managerPort };
+  const reached = await checkCandidate({ ...own, token, tls: { ca: root.value } }, remote);
+  if (!reached.ok) return joinError(reached.error, true);
+  const { host, warnings } = reached.value;
+  if (host !== own.host && request.advertise !== "") {
+    return joinError(describeWrongAddress(own.host, host, "Run the same line with"));
+  }
+
   const lacks = await listUnsupportedNetworkModes();
   const what = { remote, token, name: options.name, availability, addresses: [host], lacks };
-  const certified = await askToJoin(what);
-  if (!certified.ok) {
-    const isElsewhere = certified.error.code === "unreachable";
-    return joinError(certified.error.message, isElsewhere);
-  }
-  const { issued, identity } = certified.value;
+  const certified = await requestJoinCertificate({ ...what, root: root.value });
+  if (!certified.ok) return caError(certified.error);
+  const { issued } = certified.value;
   // A manager of an older version does not check whether this machine supports the plane.
   const unsupported = await checkNetworkModeSupport(issued.plane);
   if (unsupported !== undefined) {
@@ -255,12 +275,22 @@ async function joinAt(options: WorkerProcessOptions, request: SwarmJoinRequest, 
     managers: [...new Set([...issued.managers, remote])],
     ...(issued.portMap && { portMap: issued.portMap }),
   };
+  writeIssuedIdentity(options, certified.value);
+  writeNodeConfig(options.stateDir, config);
+
+  if (issued.role === "manager") warnings.forEach(request.warn);
+  if (host !== own.host) request.warn(`This machine is behind NAT, and advertises ${host}.`);
+  return ok(config);
+}
+
+function writeIssuedIdentity(
+  options: WorkerProcessOptions,
+  { issued, identity }: IssuedIdentity,
+): void {
   const directory = clearIdentity(options);
-  writeNodeIdentity(directory, identity satisfies IdentityPems);
+  writeNodeIdentity(directory, identity);
   const key = issued.storeKey === undefined ? undefined : storeKeyFromJson(issued.storeKey);
   if (key?.ok === true) writeStoreKey(directory, key.value);
-  writeNodeConfig(options.stateDir, config);
-  return ok(config);
 }
 
 /** Includes the manager port, which a worker needs once it is promoted. */
@@ -277,6 +307,10 @@ function noManager(remote: string): string {
     "Check that no firewall blocks that port. To see the address, run on a manager: " +
     "skein swarm join-token worker"
   );
+}
+
+function caError({ code, message }: CaClientError) {
+  return joinError(message, code === "unreachable");
 }
 
 function joinError(reason: string, isElsewhere = false) {

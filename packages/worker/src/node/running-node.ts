@@ -1,6 +1,7 @@
 /** The parts of a running node, and the order in which they start and end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { waitForVote } from "./wait-for-vote.ts";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
@@ -90,7 +91,9 @@ export async function startNode(
   if (pending !== undefined) {
     if (!status.isRemoved) await waitUntilConnected(worker, stateDir);
     if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);
-    pending.respond(undefined);
+    const joinsAsManager = pending.isNew && config.role === "manager" && !config.bootstrap;
+    if (joinsAsManager) void waitForVote(config).then(pending.respond);
+    else pending.respond(undefined);
   }
   log.write("info", "ready", { address: config.address });
   announceReady();

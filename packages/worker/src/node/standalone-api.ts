@@ -4,10 +4,12 @@
  */
 
 import type { RequestListener, ServerResponse } from "node:http";
+import { findPinnedAddress } from "./follow-address.ts";
 import type { Socket } from "node:net";
-import { badRequest } from "@skein/common/api/api-error";
+import { badRequest, WARNINGS_HEADER } from "@skein/common/api/api-error";
 import type { NonManagerStatusResponse } from "@skein/common/api/status-response";
 import { must } from "@skein/common/assert";
+import type { Log } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
 import { planeSchema } from "@skein/common/model/cluster";
 import { availabilitySchema } from "@skein/common/model/node";
@@ -38,7 +40,12 @@ import { countLocalImages } from "../images/open-images.ts";
 import { SWARM_BODY_BYTES_MAX } from "../limits.ts";
 import { listUnsupportedNetworkModes } from "../planes/open-plane.ts";
 import { initSettingsSchema, parseInitSettings } from "./init-settings.ts";
-import { initCluster, joinCluster, type WorkerProcessOptions } from "./membership.ts";
+import {
+  initCluster,
+  joinCluster,
+  type MembershipRequest,
+  type WorkerProcessOptions,
+} from "./membership.ts";
 import { NOT_IN_SWARM_ERROR, type StandaloneEngine } from "./standalone-engine.ts";
 
 /** Responds to a waiting client: with an error message, or with undefined once the node is up. */
@@ -47,6 +54,7 @@ export type SwarmResponder = (error: string | undefined) => void;
 export interface StandaloneApiDeps {
   readonly home: WorkerProcessOptions;
   readonly engine: StandaloneEngine;
+  readonly log: Log;
   /** Called after an init or a join. */
   readonly done: (respond: SwarmResponder) => void;
   readonly bug: (error: unknown) => void;
@@ -147,7 +155,11 @@ export class StandaloneApi {
       );
     }
     this.#isEntering = true;
-    const config = await enter(this.#deps.home, body).catch((error: unknown) => {
+    const warn = (warning: string): void => {
+      this.#deps.log.write("warn", "entering a cluster", { warning });
+      response.appendHeader(WARNINGS_HEADER, encodeURIComponent(warning));
+    };
+    const config = await enter(this.#deps.home, body, warn).catch((error: unknown) => {
       this.#isEntering = false;
       throw error;
     });
@@ -196,7 +208,11 @@ export function decodeSwarmRequest<S extends v.GenericSchema>(schema: S, body: B
   return fields.value;
 }
 
-async function initSwarm(home: WorkerProcessOptions, body: Buffer): Promise<NodeConfig> {
+async function initSwarm(
+  home: WorkerProcessOptions,
+  body: Buffer,
+  warn: MembershipRequest["warn"],
+): Promise<NodeConfig> {
   const fields = decodeSwarmRequest(initSchema, body);
   const options = parseNodeOptions(fields);
   if (fields.ForceNewCluster === true) {
@@ -208,6 +224,7 @@ async function initSwarm(home: WorkerProcessOptions, body: Buffer): Promise<Node
     throw new ApiException(settings.error.status, "bad-request", settings.error.message);
   const created = await initCluster(home, {
     ...options,
+    warn,
     pool: fields.DefaultAddrPool[0] ?? "",
     settings: settings.value,
     backup: fields.Backup,
@@ -215,10 +232,17 @@ async function initSwarm(home: WorkerProcessOptions, body: Buffer): Promise<Node
   return orThrow(created.ok ? created : badRequest(created.error));
 }
 
-async function joinSwarm(home: WorkerProcessOptions, body: Buffer): Promise<NodeConfig> {
+async function joinSwarm(
+  home: WorkerProcessOptions,
+  body: Buffer,
+  warn: MembershipRequest["warn"],
+): Promise<NodeConfig> {
   const fields = decodeSwarmRequest(joinSchema, body);
   const joined = await joinCluster(home, {
     ...parseNodeOptions(fields),
+    // The node would move to the worker's own `--advertise-addr` at once, so that one is checked.
+    advertise: fields.AdvertiseAddr || (findPinnedAddress() ?? ""),
+    warn,
     remotes: fields.RemoteAddrs ?? [],
     token: fields.JoinToken ?? "",
   });

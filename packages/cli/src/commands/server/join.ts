@@ -88,7 +88,9 @@ async function joinCluster(address: string | undefined, flags: JoinFlags): Promi
   try {
     if (needsCertificate) await requestJoin(api, remote, flags);
   } catch (error) {
-    if (!wasRunning) await stopSupervisor(installation);
+    // A manager that was admitted may still be copying the cluster's state.
+    const isAdmitted = member === undefined && readNodeConfigFile(settings.dataDir) !== undefined;
+    if (!wasRunning && !isAdmitted) await stopSupervisor(installation);
     throw error;
   }
   await waitForLeader(api, formatOwnCommand(installation));

@@ -19,6 +19,8 @@ export interface MembershipFlags extends GlobalFlags {
 }
 
 const WHAT = "join the cluster";
+/** Longer than the node's own waits: for its checks, for a leader and for its vote. */
+const JOIN_TIMEOUT_MS = 120_000;
 const MANAGER_PORT = 2377;
 /** The checks that a node can fail and still run plain programs, with what each affects. */
 const OPTIONAL_FEATURES: Readonly<Record<string, string>> = {
@@ -57,7 +59,11 @@ export async function requestJoin(
   flags: MembershipFlags,
 ): Promise<void> {
   const body = { ...toMembershipBody(flags), RemoteAddrs: [remote], JoinToken: flags.token };
-  await callApi(api, { method: "POST", path: "/swarm/join", body }, WHAT);
+  await callApi(
+    api,
+    { method: "POST", path: "/swarm/join", body, timeoutMs: JOIN_TIMEOUT_MS, warn: printNotice },
+    WHAT,
+  );
 }
 
 /** `skein` is how the user's shell finds this command. */

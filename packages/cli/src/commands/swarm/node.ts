@@ -99,7 +99,8 @@ async function setRole(
     before = Spec.Role;
     return { ...Spec, Role: role };
   };
-  await updateSpec({ api, kind: "nodes", name, what, edit });
+  const { warnings } = await updateSpec({ api, kind: "nodes", name, what, edit });
+  warnings.forEach(printNotice);
   if (flags.json === true) printJson({ name, role, changed: before !== role });
   else if (before === role) print(`Node ${name} is already a ${role}.`);
   else {

@@ -14,6 +14,9 @@ import {
   buildKeyProofText,
   type CertificateRenewRequest,
   caErrorSchema,
+  type DialBackRequest,
+  type DialBackResponse,
+  dialBackResponseSchema,
   type IssuedCertificate,
   issuedCertificateSchema,
   type JoinRequest,
@@ -57,6 +60,8 @@ export interface CaJoinOptions {
   readonly lacks?: Readonly<Record<string, string>>;
   /** Reuse the key across attempts, because the key identifies the node. */
   readonly key?: NodeKeyPair;
+  /** The result of `fetchRootCertificate`, if the caller has it. */
+  readonly root?: string;
 }
 
 export interface NodeKeyPair {
@@ -69,7 +74,9 @@ export async function requestJoinCertificate(
 ): Promise<Result<IssuedIdentity, CaClientError>> {
   const token = parseJoinToken(options.token);
   if (!token.ok) return fail({ code: "invalid-token", message: token.error });
-  const root = await fetchRootCertificate(options.remote, token.value.digest);
+  const root = options.root
+    ? ok(options.root)
+    : await fetchRootCertificate(options.remote, token.value.digest);
   if (!root.ok) return root;
   const key = options.key ?? generateNodeKey();
   const { name, availability, addresses, lacks } = options;
@@ -123,6 +130,18 @@ export async function requestRejoinCertificate(
   if (!response.ok && response.error.code === "unsupported")
     return fail({ code: "unsupported", message: REJOIN_UNSUPPORTED_MESSAGE });
   return response.ok ? parseIssuedCertificate(response.value) : response;
+}
+
+/** With a `nodeId`, only that manager may answer at the address. */
+export async function requestDialBack(
+  { address, nodeId }: { readonly address: string; readonly nodeId?: string },
+  tls: CaTlsOptions,
+  body: DialBackRequest,
+): Promise<Result<DialBackResponse, CaClientError>> {
+  const response = await callCa(address, "/ca/dial-back", { body, tls, expect: nodeId });
+  if (!response.ok) return response;
+  const decoded = decodeWith(dialBackResponseSchema, tryParseJson(response.value.text));
+  return decoded.ok ? decoded : fail({ code: "malformed", message: decoded.error.reason });
 }
 
 /** Fetches the root certificate whose digest the token names. */
@@ -180,15 +199,18 @@ interface CaResponse {
   readonly text: string;
 }
 
+export type CaTlsOptions = Pick<ConnectionOptions, "ca" | "cert" | "key" | "rejectUnauthorized">;
+
 interface CaRequest {
-  readonly body?: JoinRequest | CertificateRenewRequest | RejoinRequest;
-  readonly tls: Pick<ConnectionOptions, "ca" | "cert" | "key" | "rejectUnauthorized">;
+  readonly body?: JoinRequest | CertificateRenewRequest | RejoinRequest | DialBackRequest;
+  readonly tls: CaTlsOptions;
+  readonly expect?: string | undefined;
 }
 
 async function callCa(
   remote: string,
   path: string,
-  { body, tls }: CaRequest,
+  { body, tls, expect }: CaRequest,
 ): Promise<Result<CaResponse, CaClientError>> {
   const text = body === undefined ? "" : JSON.stringify(body);
   const options: HttpRequestOptions = {
@@ -200,7 +222,7 @@ async function callCa(
     headers: { "Content-Length": Buffer.byteLength(text) },
     body: text,
     timeout: CA_TIMEOUT_MS,
-    checkServerIdentity: requireManager,
+    checkServerIdentity: (_host, certificate) => requireManager(certificate, expect),
     onRequest: (request) =>
       request.on("timeout", () => request.destroy(new Error(`no response in ${CA_TIMEOUT_MS} ms`))),
   };
@@ -210,11 +232,13 @@ async function callCa(
 }
 
 /** Checks the role instead of the host name: a worker must not be able to collect secrets. */
-function requireManager(_host: string, certificate: PeerCertificate): Error | undefined {
+function requireManager(certificate: PeerCertificate, expect?: string): Error | undefined {
   if (certificate.subject.OU === SELF_ISSUED_OU)
     return new Error("its certificate has expired, and the managers have no leader yet");
-  const role = parseNodeSubject(certificate.subject)?.role;
-  return role === "manager" ? undefined : new Error("it is not a manager of the cluster");
+  const peer = parseNodeSubject(certificate.subject);
+  if (expect !== undefined && peer?.nodeId !== expect)
+    return new Error("another node answers there");
+  return peer?.role === "manager" ? undefined : new Error("it is not a manager of the cluster");
 }
 
 function parseResponse(status: number, text: string): Result<CaResponse, CaClientError> {

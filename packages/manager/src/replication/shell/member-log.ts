@@ -41,6 +41,10 @@ export interface OpenedMemberLog {
 /** The name of a command-line flag, and of an equivalent marker file in the node's directory. */
 export const FORCE_NEW_CLUSTER = "force-new-cluster";
 
+export const EMPTY_LOG_MESSAGE =
+  "Cannot force a new cluster: this manager's log is empty, so it has none of the cluster's state\n" +
+  "Run the command on another manager, or restore a backup.";
+
 /** A corrupt log is moved aside if other managers have its contents (see member-file.ts). */
 export async function openMemberLog(options: MemberLogOptions): Promise<OpenedMemberLog> {
   const { stateDir, config, random } = options;
@@ -112,6 +116,10 @@ async function forceIfRequested(
   const marker = join(stateDir, FORCE_NEW_CLUSTER);
   if (!process.argv.includes(`--${FORCE_NEW_CLUSTER}`) && !existsSync(marker)) return opened;
   const { storage, recovered } = opened;
+  if (recovered.snapshot.index === 0 && recovered.entries.length === 0) {
+    rmSync(marker, { force: true });
+    throw new ManagerStartError(EMPTY_LOG_MESSAGE);
+  }
   const forced = forceNewCluster(recovered, raftId);
   const { hardState, entries, removed, keptTo } = forced;
   const error = await new Promise<string | undefined>((resolve) => {

@@ -1,6 +1,8 @@
 /** /nodes, /tasks and /configs. */
 
 import { badRequest } from "@skein/common/api/api-error";
+import { checkPromotion } from "../workers/check-promotion.ts";
+import { isCurrentManager } from "../../../trust/peer-standing.ts";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
@@ -48,10 +50,14 @@ const nodeUpdate = idempotentWrite(
     const version = orThrow(parseObjectVersion("node", getParameter(request, "version")));
     const node = orThrow(resolveNode(backend.view, request.subject));
     const command = orThrow(buildNodeUpdate(node, body, version, getManagers(backend)));
+    const isPromotion = command.spec.role === "manager" && !isCurrentManager(node);
+    const unchecked = isPromotion ? orThrow(await checkPromotion(backend, node)) : [];
     const operation = `update of node ${nodeName(node)}`;
     const written = await proposeWrite(backend, request, { command, operation });
     if (!written.ok) return written.error;
-    const Warnings = listLabelFaults(command.spec.labels, "node").map(formatLabelFault);
+    const Warnings = listLabelFaults(command.spec.labels, "node")
+      .map(formatLabelFault)
+      .concat(unchecked);
     return Warnings.length === 0 ? empty() : json({ Warnings });
   },
 );

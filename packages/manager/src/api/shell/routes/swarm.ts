@@ -1,6 +1,7 @@
 /** /swarm: the cluster's trust settings and join tokens. Also `/skein/v1/ca`, for managers. */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import { EMPTY_LOG_MESSAGE } from "../../../replication/shell/member-log.ts";
 import { pickChangedLabels } from "@skein/common/api/cluster-labels";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { readSwarmSpec, type SwarmSettings } from "@skein/common/api/swarm-spec";
@@ -186,6 +187,8 @@ const swarmInit: ApiHandler = async (backend, request) => {
     const remedy = "Repeat it without --autolock, then run: skein swarm update --autolock=true";
     return errorReply(501, "unsupported", `${what} and lock it in one step\n${remedy}`);
   }
+  // Every log begins with a configuration.
+  if (members.length === 0) return errorReply(400, "bad-request", EMPTY_LOG_MESSAGE);
   // This manager is already the only member, so there is nothing to do.
   if (members.length === 1 && backend.isLeader()) return json(backend.config.nodeId);
   if (backend.config.local) {
