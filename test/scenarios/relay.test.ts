@@ -338,6 +338,59 @@ function keepDialling(world: World, from: Node, to: Node): () => Link | undefine
   return () => received.link;
 }
 
+describe("a path that accepts connections but drops TLS", () => {
+  function brokenPair(managers: number) {
+    const { world, open } = settled(managers);
+    const far = world.worker("w2");
+    world.clock.runFor(3000);
+    world.wires.dropTls("w1", "w2");
+    far.served.length = 0;
+    return { world, open, far };
+  }
+
+  for (const managers of [1, 2]) {
+    it(`is relayed within 3 s, by one of ${managers}`, () => {
+      const { world, open, far } = brokenPair(managers);
+      const link = keepDialling(world, open, far);
+      expect(world.until("a link", () => link() !== undefined, 30_000)).to.be.below(3000);
+      world.clock.runFor(30_000);
+      link()?.send(Buffer.from("hello"));
+      world.clock.runFor(100);
+      expect(far.served.map(({ texts }) => texts)).to.deep.equal([["hello"]]);
+    });
+  }
+
+  it("is relayed as soon after a silence, and with the short wait for TLS", () => {
+    for (const options of [{ isSilent: true }, { handshakeTimeoutMs: 2000 }]) {
+      const { world, open, far } = brokenPair(2);
+      const received = new Received();
+      open.reach.dial(
+        { address: far.address, path: "/stream", expect: far.id, ...options },
+        received,
+      );
+      world.until("a link", () => received.link?.relay !== undefined, 3000);
+    }
+  });
+
+  it("leaves no link, whenever the dial is cancelled", () => {
+    for (let afterMs = 998; afterMs < 1025; afterMs += 1) {
+      const { world, open, far } = brokenPair(2);
+      const received = new Received();
+      const dial = open.reach.dial(
+        { address: far.address, path: "/stream", expect: far.id },
+        received,
+      );
+      world.clock.runFor(afterMs);
+      dial.cancel();
+      world.clock.runFor(5000);
+      expect(
+        [received, ...far.served].filter(({ end }) => end === undefined),
+        `${afterMs}`,
+      ).to.deep.equal([]);
+    }
+  });
+});
+
 describe("a node that is short of CPU", () => {
   /** Four workers link with it both ways, twice each: for gossip and for streams. */
   function linkAll(world: World, slow: Node, peers: readonly Node[]) {

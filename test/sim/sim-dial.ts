@@ -91,6 +91,15 @@ export class SimDial implements Dial {
     owner.knocking.add(this);
     this.#isConnected = true;
     this.#restartDeadline(chooseTlsTimeoutMs(this.#target));
+    if (network.dropsTls(...this.#hosts())) return;
+    if (this.#target.isProbe) {
+      const rejected = (): void => this.#fail({ kind: "protocol", reason: "wrong TLS version" });
+      owner.process.clock.deliver(this.#trips(2) + network.backlogMs(owner.process.host), () => {
+        owner.knocking.delete(this);
+        process.clock.deliver(this.#trips(1), rejected);
+      });
+      return;
+    }
     const workMs = Math.max(...this.#hosts().map((host) => network.queueHandshake(host)));
     const delayMs = this.#trips(HANDSHAKE_TRIPS - 1) + workMs;
     owner.process.clock.deliver(delayMs, () => this.#decided(service));

@@ -78,6 +78,7 @@ export class SimNetwork {
   readonly #cuts = new Set<string>();
   readonly #down = new Set<string>();
   readonly #shielded = new Set<string>();
+  readonly #tlsDropped = new Set<string>();
   readonly #starved = new Map<string, StarvedHost>();
   readonly services = new Map<string, Service>();
   readonly #pipes = new Set<Pipe>();
@@ -152,6 +153,20 @@ export class SimNetwork {
     starved.handshakes += 1;
     starved.busyUntil = Math.max(now, starved.busyUntil) + starved.handshakeMs;
     return starved.busyUntil - now;
+  }
+
+  /** The time until the host has done the handshakes in its queue. */
+  backlogMs(host: string): number {
+    return Math.max(0, (this.#starved.get(host)?.busyUntil ?? 0) - this.#options.clock.exactNow());
+  }
+
+  /** From now on, the two hosts accept each other's connections, but no handshake passes. */
+  dropTls(a: string, b: string): void {
+    this.#tlsDropped.add(`${a} ${b}`).add(`${b} ${a}`);
+  }
+
+  dropsTls(from: string, to: string): boolean {
+    return this.#tlsDropped.has(`${from} ${to}`);
   }
 
   setLoss(oneIn: number): void {

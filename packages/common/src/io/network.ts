@@ -110,6 +110,8 @@ export interface DialTarget {
   readonly handshakeTimeoutMs?: number;
   /** An open link to this address has gone silent, so the direct path may be broken. */
   readonly isSilent?: boolean;
+  /** Offers a TLS version that listeners reject at no cost. Their rejection is `protocol`. */
+  readonly isProbe?: boolean;
 }
 
 export interface Dial {

@@ -3,7 +3,7 @@
  * and answers relay calls. Reachable nodes are dialled directly (docs/internals/gossip.md).
  *
  * Invariants:
- *   X1. A node that was never found silent is dialled only directly.
+ *   X1. A node that was never found silent is dialled only directly, unless the handshake stalls.
  *   X2. `refused` is reported only when it proves that a process is gone: the dialler is not behind
  *       a firewall, and the target can be dialled.
  */
@@ -37,6 +37,7 @@ import { type DirectPath, type MovableLink, movableReceiver } from "./movable-li
 import { parseNodeAddress } from "./node-address.ts";
 import { bindReceiver, OutgoingRelayCall, relayedReceiver } from "./outgoing-call.ts";
 import type { RelayServer } from "./relay-server.ts";
+import { dialIfResponsive, dialWithBackup, type StartDial } from "./stalled-dial.ts";
 
 /** After a direct dial or link gets no response, dials there also try relays for this long. */
 const RELAY_UNREACHABLE_TTL_MS = 60_000;
@@ -49,7 +50,7 @@ const RELAY_UNREACHABLE_MAX = 1024;
 const RELAY_HEAD_START_MS = 300;
 /**
  * The further wait if the node's host has accepted the connection. The node is then most likely
- * slow, and another route would only cost it another handshake. But a proxy may have accepted.
+ * slow, and another route would only cost it another handshake. `#dialDirect` covers a fast node.
  */
 const RELAY_CONNECTED_WAIT_MS = 5000;
 /** The longest pause between a relayed link's attempts at the direct path. */
@@ -91,6 +92,7 @@ interface Callee {
   readonly path: RelayedPath;
   readonly address: string;
   readonly via: string | undefined;
+  readonly isStalled?: boolean;
 }
 
 export class RelayNetwork implements Network {
@@ -105,6 +107,7 @@ export class RelayNetwork implements Network {
   readonly #accepted = new Map<string, MovableLink>();
   /** This process's address, which a called node dials back. */
   #ownAddress = "";
+  #listenAddress = "";
 
   constructor(deps: RelayNetworkDeps) {
     this.#deps = deps;
@@ -116,6 +119,7 @@ export class RelayNetwork implements Network {
     ready: (error: string | undefined) => void,
   ): Listener {
     this.#ownAddress = `${this.#deps.host}${address.slice(address.lastIndexOf(":"))}`;
+    this.#listenAddress = address;
     const wrapped: Partial<Record<LinkPath, LinkAcceptor>> = { "/back": this.#acceptDialBack };
     // The cast restores the key type that `Object.keys` loses.
     for (const path of Object.keys(accept) as LinkPath[]) {
@@ -213,7 +217,9 @@ export class RelayNetwork implements Network {
     const { relayServer, managers } = this.#deps;
     const { to, address, via } = callee;
     const routes: DialRoute[] = [];
-    if (relayServer !== undefined) routes.push(this.#localRelayRoute(relayServer, callee));
+    // For a node that can be dialled, a manager's own relay takes the path that has stalled.
+    if (relayServer !== undefined && !callee.isStalled)
+      routes.push(this.#localRelayRoute(relayServer, callee));
     // The order of managers depends on the called node's id. So all callers reach a node through
     // the same manager, and different nodes are spread over all managers.
     const all = managers().filter((manager) => manager !== via);
@@ -226,8 +232,24 @@ export class RelayNetwork implements Network {
     return routes;
   }
 
-  #directRoute({ target, address }: Callee): DialRoute {
-    const { network, isUnreachable } = this.#deps;
+  #dialDirect(callee: Callee, receiver: LinkReceiver): Dial {
+    const { network, clock } = this.#deps;
+    const direct: StartDial = (next) => network.dial(callee.target, next);
+    if (PROBE_PATHS.has(callee.path)) return direct(receiver);
+    const relayed: StartDial = (next) =>
+      new DialRace(
+        clock,
+        this.#relayRoutes({ ...callee, isStalled: true }),
+        next,
+        HANDSHAKE_STEP_MS,
+      );
+    const backup: StartDial = (next) =>
+      dialIfResponsive(network, this.#listenAddress, relayed, next);
+    return dialWithBackup(clock, direct, backup, receiver);
+  }
+
+  #directRoute(callee: Callee): DialRoute {
+    const { isUnreachable } = this.#deps;
     return {
       isConclusive: ({ kind }) => kind === "refused" || kind === "forbidden",
       dial: (racer) => {
@@ -235,7 +257,7 @@ export class RelayNetwork implements Network {
           const isProof = end.kind !== "refused" || !isUnreachable(); // X2
           racer.closed(isProof ? end : { ...end, kind: "unreachable" });
         };
-        return network.dial({ ...target, address }, { ...bindReceiver(racer), closed });
+        return this.#dialDirect(callee, { ...bindReceiver(racer), closed });
       },
     };
   }
@@ -271,10 +293,11 @@ export class RelayNetwork implements Network {
     };
   }
 
-  #request({ target, to, path, address, via }: Callee, back: string): RelayCallRequest {
+  #request({ target, to, path, address, via, isStalled }: Callee, back: string): RelayCallRequest {
     const call = this.#deps.random.id();
     const query = [target.query ?? "", `${MOVE}=${call}`].filter((part) => part !== "").join("&");
-    return { call, path, query, back, to, address, shut: via === undefined ? "" : "yes" };
+    const shut = via === undefined ? "" : "yes";
+    return { call, path, query, back, to, address, shut, ...(isStalled && { stalled: "yes" }) };
   }
 
   /**
@@ -282,7 +305,7 @@ export class RelayNetwork implements Network {
    * from the start, as they do after a link has gone silent.
    */
   #dialDirectFirst(callee: Callee, receiver: LinkReceiver): Dial {
-    const { network, clock } = this.#deps;
+    const { clock } = this.#deps;
     let mayContinue = !PROBE_PATHS.has(callee.path);
     let race: Dial | undefined;
     let isOpen = false;
@@ -302,7 +325,7 @@ export class RelayNetwork implements Network {
       const ended = (last: LinkCloseInfo): void => receiver.closed(isOpen ? last : end);
       race = new DialRace(clock, routes, { ...bound, closed: ended }, DIAL_TIMEOUT_MS);
     };
-    const direct = network.dial(callee.target, { ...bound, closed });
+    const direct = this.#dialDirect(callee, { ...bound, closed });
 
     const cancel = (): void => {
       mayContinue = false;

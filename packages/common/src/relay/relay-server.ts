@@ -29,6 +29,7 @@ import {
   type RelayCallRequest,
 } from "../wire/relay-messages.ts";
 import { FairShareLimiter, RelayPair, type RelayPairSide } from "./relay-pair.ts";
+import { dialIfResponsive, type StartDial } from "./stalled-dial.ts";
 
 /** Requests for a relayed link that wait at one manager for the target node's response. */
 const RELAY_CALLS_MAX = 1024;
@@ -84,10 +85,14 @@ export class RelayServer {
   /** Connects the receiver to the called node. The caller may be this manager itself. */
   call(
     caller: RelayCall["caller"],
-    request: RelayCallRequest,
+    { stalled, ...request }: RelayCallRequest,
     receiver: LinkReceiver,
   ): { cancel(): void } {
     const { to, address, shut, call, path, query, back } = request;
+    if (stalled !== undefined) {
+      const start: StartDial = (next) => this.call(caller, request, next);
+      return dialIfResponsive(this.#deps.network, address, start, receiver);
+    }
     const client = this.#clients.get(to);
     if (client === undefined && shut === "") {
       const target = { address, path, query: addRelayCaller(query, caller), expect: to } as const;

@@ -47,6 +47,8 @@ const callRequestSchema = v.object({
   address: shortText,
   /** "yes" if the called node is known to be unreachable at `address`. */
   shut: v.picklist(["", "yes"]),
+  /** The caller's own handshake has stalled. The call is for a responsive node only. */
+  stalled: v.exactOptional(v.literal("yes")),
 });
 export type RelayCallRequest = Decoded<typeof callRequestSchema>;
 

@@ -19,6 +19,8 @@ export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
 export const LINK_REJECTION_HEADER = "x-skein-refused";
 export const LINK_ADDRESS_HEADER = "x-skein-address";
 
+const PROBE_TLS: ConnectionOptions = { maxVersion: "TLSv1.2", ca: [] };
+
 /**
  * A TLS session to resume, which saves both sides the costly half of a handshake. A resumed
  * handshake presents no certificate, so the verified one is stored with the session.
@@ -118,9 +120,8 @@ export class LinkDial {
     const socket = connect({
       ...(where.host === undefined ? {} : { host: where.host }),
       ...(where.port === undefined ? {} : { port: where.port }),
-      secureContext,
+      ...(target.isProbe ? PROBE_TLS : { secureContext, session: session?.ticket }),
       rejectUnauthorized: true,
-      ...(session === undefined ? {} : { session: session.ticket }),
       // Peers are identified by the node id in their certificate, not by their address.
       checkServerIdentity: () => undefined,
     });

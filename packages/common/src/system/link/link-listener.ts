@@ -177,7 +177,9 @@ export class LinkListener {
     });
     this.#server.on("connection", (socket: Socket) => this.#admit(socket));
     this.#server.on("secureConnection", (socket) => this.#deadlines.watch(socket));
-    this.#server.on("tlsClientError", (error) => {
+    this.#server.on("tlsClientError", (error: NodeJS.ErrnoException) => {
+      // Nodes probe each other this way (`DialTarget.isProbe`).
+      if (error.code === "ERR_SSL_UNSUPPORTED_PROTOCOL") return;
       this.#options.rejected("handshake", { error: error.message });
     });
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
