@@ -355,7 +355,7 @@ const LONG: readonly Definition[] = [
   {
     name: "more hosts",
     ...REAL,
-    mocha: ["test/hosts/copied-disk.test.ts"],
+    mocha: ["test/hosts/copied-disk.test.ts", "test/hosts/join-checks.test.ts"],
     needs: ["root", "namespaces"],
     env: LONG_ENV,
   },

@@ -16,7 +16,7 @@ function shareOfLifeAtRenewal(seed: number): number {
   const renewer = new CertificateRenewer({
     directory: "",
     identity: { notBefore: 0, notAfter: LIFE_MS } as never,
-    address: "",
+    addresses: [""],
     clock,
     random: seededRandom(seed),
     log: silentLog,
@@ -47,7 +47,7 @@ describe("the renewal of a node's certificate", () => {
     const renewer = new CertificateRenewer({
       directory: "",
       identity: { notBefore: 0, notAfter: LIFE_MS } as never,
-      address: "",
+      addresses: [""],
       clock: { now: () => clock.now(), wall, after: (delayMs, what) => clock.after(delayMs, what) },
       random: seededRandom(1),
       log: silentLog,

@@ -28,3 +28,7 @@ function failures(count: number): string {
   if (count === 0) return "no failure";
   return count === 1 ? "1 failure" : `${count} failures`;
 }
+
+export const EMPTY_LOG_MESSAGE =
+  "Cannot force a new cluster: this manager's log is empty, so it has no cluster state\n" +
+  "Choose another manager, or restore a backup.";

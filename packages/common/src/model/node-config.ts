@@ -33,6 +33,8 @@ export const nodeConfigSchema = v.object({
   availability: availabilitySchema,
   /** Where others reach this node. */
   address: shortText,
+  /** The DNS name from which `address` was resolved. Each start resolves it again. */
+  addressName: v.exactOptional(shortText),
   /** The listen address, if it differs from `address`, as behind NAT. */
   listenAddress: v.exactOptional(shortText),
   /** The interface that has `address`, and its other addresses. Absent before 0.12.0. */
@@ -70,4 +72,12 @@ export type NodeConfig = Decoded<typeof nodeConfigSchema>;
 
 export function getListenHost(config: Pick<NodeConfig, "address" | "listenAddress">): string {
   return config.listenAddress ?? config.address;
+}
+
+/** What the node's certificate names. Clients of the API over TCP may use either. */
+export function listCertifiedAddresses({
+  address,
+  addressName,
+}: Pick<NodeConfig, "address" | "addressName">): string[] {
+  return addressName === undefined ? [address] : [address, addressName];
 }

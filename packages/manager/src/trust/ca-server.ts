@@ -7,7 +7,6 @@
  * join yields the same node.
  */
 import { PACKAGE_DOWNLOAD_PATH } from "@skein/common/api/machine-info";
-import { serveDialBack } from "./serve-dial-back.ts";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -54,6 +53,7 @@ import { deriveNodeId, issueNodeCertificate, verifyKeyProof } from "./issue.ts";
 import { Keyring } from "./keyring.ts";
 import { isCurrentManager } from "./peer-standing.ts";
 import { RootRotationReporter } from "./rotation-reporter.ts";
+import { serveDialBack } from "./serve-dial-back.ts";
 import { getPackageTarball } from "./served-package.ts";
 import { type StoreKeyFiles, StoreKeyRotation } from "./store-key-rotation.ts";
 import { verifyRejoin } from "./verify-rejoin.ts";

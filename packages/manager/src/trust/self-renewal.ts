@@ -12,6 +12,7 @@ import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import { signKeyProof } from "@skein/common/system/tls/ca-client";
 import { signNodeCertificate, toNodeKeyPair } from "@skein/common/system/tls/certificates";
@@ -102,7 +103,7 @@ export class SelfRenewal {
     if (!isFresh || !isValidAt(own, clock.wall())) return this.#issue(stored);
     if (!hasLeader()) return undefined;
     const proof = signKeyProof("renew", toNodeKeyPair(stored.privateKeyPem)); // R2
-    const request = { ...proof, addresses: [config.address] };
+    const request = { ...proof, addresses: listCertifiedAddresses(config) };
     const issued = await askLeader({ kind: "renew", nodeId: stored.nodeId, request });
     if (!issued.ok) return issued.error;
     if (this.#stored !== stored || this.#isValid()) return undefined;
@@ -123,7 +124,7 @@ export class SelfRenewal {
     const signed = await signNodeCertificate(found.signer, {
       ...stored,
       ...toNodeKeyPair(stored.privateKeyPem),
-      addresses: [config.address],
+      addresses: listCertifiedAddresses(config),
       now: clock.wall(),
       lifeMs: SELF_ISSUED_LIFE_MS,
       isSelfIssued: true,

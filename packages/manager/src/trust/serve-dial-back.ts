@@ -1,6 +1,7 @@
 /** Serves `/ca/dial-back`. Each manager answers for itself, and writes nothing. */
-import { tryParseJson } from "@skein/common/json";
+
 import { nodeId } from "@skein/common/ids";
+import { tryParseJson } from "@skein/common/json";
 import { type PortMap, toMappedAddress } from "@skein/common/model/port-map";
 import { parseNodeHost } from "@skein/common/relay/node-address";
 import { decodeWith } from "@skein/common/schema";

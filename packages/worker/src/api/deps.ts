@@ -5,8 +5,8 @@ import type { ContainerInfo } from "@skein/common/api/container";
 import type { StandaloneContainerInfo } from "@skein/common/api/container-standalone";
 import type {
   MachineCheckReport,
-  PromotionCheck,
   MachineInfo,
+  PromotionCheck,
 } from "@skein/common/api/machine-info";
 import type { NodeRecording } from "@skein/common/api/skein-responses";
 import type { TaskId } from "@skein/common/ids";

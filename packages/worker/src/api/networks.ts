@@ -14,9 +14,11 @@ import {
   networkCreateShape,
 } from "@skein/common/api/network-request";
 import { formatWallTime } from "@skein/common/api/time";
+import { describeHiddenRoute } from "@skein/common/hidden-routes";
 import { networkId } from "@skein/common/ids";
 import { empty, errorReply, json, orThrow, type Reply } from "@skein/common/system/http/reply";
 import { type RouteRequest, requireBody, requireFilters } from "@skein/common/system/http/router";
+import { listHostRoutes } from "../planes/host-routes.ts";
 import {
   type BridgeNetwork,
   findByReference,
@@ -73,8 +75,11 @@ export async function createBridgeNetwork(
   const body = orThrow(decodeGoBody(networkCreateShape, await requireBody(request)));
   if (body.Driver === "overlay")
     return { kind: "error", error: deps.noOverlay ?? NO_OVERLAY_ON_WORKER };
-  const network = orThrow(deps.standalone.networks.create(body));
-  return json({ Id: network.id, Warning: listIgnoredBridgeOptions(network).join("; ") }, 201);
+  const routes = await listHostRoutes();
+  const network = orThrow(deps.standalone.networks.create(body, routes));
+  const hidden = describeHiddenRoute("The subnet", network.subnet, routes);
+  const warnings = listIgnoredBridgeOptions(network).concat(hidden ?? []);
+  return json({ Id: network.id, Warning: warnings.join("; ") }, 201);
 }
 
 export function removeBridgeNetwork(deps: ContainerDeps, { subject }: RouteRequest): Reply {

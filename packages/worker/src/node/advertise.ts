@@ -4,27 +4,60 @@
  * machine's only address, or asks the user to name one.
  */
 
-import { connect } from "node:net";
+import { lookup, Resolver } from "node:dns/promises";
+import { connect, isIPv6 } from "node:net";
 import os from "node:os";
+import { type HostPort, parseHostPort } from "@skein/common/host-port";
+import { isIpv4Address } from "@skein/common/relay/node-address";
 import { fail, ok, type Result } from "@skein/common/result";
+import { checkHasIpv4, IPV4_NEEDED } from "@skein/common/system/preflight/join-path";
 
 /** Timeout of the connection that finds out which local address leads to a manager. */
 const ADDRESS_PROBE_TIMEOUT_MS = 3000;
+/** The wait for a name server. */
+const RESOLVE_TIMEOUT_MS = 3000;
 
-export interface HostPort {
-  readonly host: string;
-  readonly port: number | undefined;
+/** Its host is an IPv4 address. Tunnels, firewall marks and gateways are derived from it. */
+export interface ResolvedAddress extends HostPort {
+  /** The DNS name that the user gave. */
+  readonly name?: string;
 }
 
-/** "10.0.0.1:2377", "10.0.0.1", "eth0:2377", "[fd00::1]:2377"; an interface gives its address. */
-export function parseHostPort(text: string, what: string): Result<HostPort, string> {
-  const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text.trim());
-  const name = match?.[1] ?? match?.[2];
-  if (name === undefined) return fail(`invalid ${what} "${text}": expected host or host:port`);
-  const port = match?.[3] === undefined ? undefined : Number(match[3]);
-  if (port === 0 || (port ?? 1) > 65_535) return fail(`invalid ${what} "${text}": invalid port`);
-  const onInterface = interfaceAddresses(name)[0];
-  return ok({ host: onInterface ?? name, port });
+/** Takes an IPv4 address, an interface or a DNS name, each with an optional port. */
+export async function resolveAddress(
+  text: string,
+  what: string,
+): Promise<Result<ResolvedAddress, string>> {
+  const invalid = (reason: string) => fail(`invalid ${what} "${text}": ${reason}`);
+  const parsed = parseHostPort(text.trim());
+  if (!parsed.ok) return invalid(parsed.error);
+  const { host, port } = parsed.value;
+  if (port === 0) return invalid("invalid port");
+  if (isIPv6(host)) return invalid(IPV4_NEEDED);
+  if (isIpv4Address(host)) return parsed;
+
+  const isInterface = Object.hasOwn(os.networkInterfaces(), host);
+  const [address, ...more] = isInterface ? interfaceAddresses(host) : await resolveName(host);
+  if (address === undefined) {
+    const reason = "it has no IPv4 address other than loopback\nCheck the name, or use an address.";
+    return invalid(checkHasIpv4() ?? reason);
+  }
+  if (more.length > 0)
+    return invalid(`it has several addresses\nUse one: ${[address, ...more].join(", ")}`);
+  return ok({ host: address, port, ...(!isInterface && { name: host }) });
+}
+
+/** Debian's /etc/hosts gives the machine's own name a loopback address. Then DNS decides. */
+async function resolveName(name: string): Promise<readonly string[]> {
+  const found = await lookup(name, { family: 4, all: true }).catch(() => []);
+  const usable = found
+    .map(({ address }) => address)
+    .filter((address) => name === "localhost" || !address.startsWith("127."));
+  if (usable.length > 0 || found.length === 0) return [...new Set(usable)];
+  const listed = await new Resolver({ timeout: RESOLVE_TIMEOUT_MS, tries: 1 })
+    .resolve4(name)
+    .catch(() => []);
+  return listed.filter((address) => !address.startsWith("127."));
 }
 
 /** Returns the machine's only address, or Docker's error message if it has none or several. */
@@ -35,7 +68,9 @@ export function detectAdvertiseAddress(): Result<string, string> {
   const [first, second] = found;
   const cannot = "could not choose an IP address to advertise since this system has";
   if (first === undefined) {
-    return fail(`${cannot} no address but loopback - specify one with --advertise-addr`);
+    return fail(
+      checkHasIpv4() ?? `${cannot} no address but loopback - specify one with --advertise-addr`,
+    );
   }
   if (second === undefined) return ok(first.address);
   const which = found.map(({ name, address }) => `${address} on ${name}`).join(" and ");
@@ -44,11 +79,12 @@ export function detectAdvertiseAddress(): Result<string, string> {
 
 /** Returns the local address of a connection to `remote` ("host:port"). */
 export function findLocalAddressFor(remote: string): Promise<string | undefined> {
-  const target = parseHostPort(remote, "remote address");
+  const target = parseHostPort(remote);
   if (!target.ok || target.value.port === undefined) return Promise.resolve(undefined);
   const { host, port } = target.value;
+  if (isIPv6(host)) return Promise.resolve(undefined);
   return new Promise((resolve) => {
-    const socket = connect({ host, port });
+    const socket = connect({ host, port, family: 4 });
     const done = (address: string | undefined): void => {
       socket.destroy();
       resolve(address);
@@ -61,9 +97,8 @@ export function findLocalAddressFor(remote: string): Promise<string | undefined>
 
 function interfaceAddresses(name: string): readonly string[] {
   const all = os.networkInterfaces()[name] ?? [];
-  const usable = all.filter(({ internal, scopeid }) => !internal && (scopeid ?? 0) === 0);
-  return usable
-    .toSorted((a, b) => (a.family === b.family ? 0 : a.family === "IPv4" ? -1 : 1))
+  return all
+    .filter(({ internal, family }) => !internal && family === "IPv4")
     .map(({ address }) => address)
     .slice(0, 1);
 }

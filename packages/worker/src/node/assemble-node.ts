@@ -4,7 +4,6 @@
  */
 
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
-import { checkPromotion } from "./manager-check.ts";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
@@ -34,6 +33,7 @@ import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
 import { announcePorts } from "./launcher-channel.ts";
+import { checkPromotion } from "./manager-check.ts";
 import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";

@@ -36,7 +36,7 @@ const RENEW_TIMER_MS_MAX = 60 * 60 * 1000;
 export interface CertificateRenewerOptions {
   readonly directory: string;
   readonly identity: NodeIdentity;
-  readonly address: string;
+  readonly addresses: readonly string[];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -181,10 +181,10 @@ export class CertificateRenewer {
 
   /** Returns undefined if a manager renewed the certificate, or else the last error. */
   async #requestRenewal(): Promise<string | undefined> {
-    const { managers, address } = this.#options;
+    const { managers, addresses } = this.#options;
     let reason = "no manager is known";
     for (const manager of managers()) {
-      const renewed = await renewNodeCertificate(this.#identity, manager, [address]);
+      const renewed = await renewNodeCertificate(this.#identity, manager, addresses);
       if (this.#closed) return "closed";
       if (renewed.ok) {
         this.#saveStoreKey(renewed.value.issued);

@@ -7,10 +7,11 @@ import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import os from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseHost } from "@skein/common/host-port";
 import type { Log } from "@skein/common/io/log";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
-import { detectAdvertiseAddress, findLocalAddressFor, parseHostPort } from "./advertise.ts";
+import { detectAdvertiseAddress, findLocalAddressFor, resolveAddress } from "./advertise.ts";
 import { checkCanListen, isForeignAddress } from "./can-listen.ts";
 import { optionOrDefault } from "./command-line.ts";
 import { WorkerStartError } from "./context.ts";
@@ -99,14 +100,17 @@ export function logAddressWait(config: NodeConfig, log: Log | undefined): string
 
 /** The address or interface of `--advertise-addr`, without a port. */
 export function findPinnedAddress(): string | undefined {
-  return /^\[(.+)\]|^[^:]+/.exec(optionOrDefault("--advertise-addr", "").trim())?.findLast(Boolean);
+  return parseHost(optionOrDefault("--advertise-addr", "").trim());
 }
 
 async function findWantedAddress(config: NodeConfig): Promise<string | undefined> {
   const { address, listenAddress, managers, device } = config;
   const pinned = findPinnedAddress();
-  if (pinned !== undefined && pinned !== device?.name) {
-    const wanted = parseHostPort(optionOrDefault("--advertise-addr", ""), "advertise address");
+  // An earlier release stored a name as the address. An upgrade must not move that node.
+  if (pinned === address) return undefined;
+  const stated = pinned ?? config.addressName;
+  if (stated !== undefined && stated !== device?.name) {
+    const wanted = await resolveAddress(stated, "advertise address");
     return wanted.ok ? wanted.value.host : undefined;
   }
   if (listenAddress !== undefined || !(await isAddressGone(address))) return undefined;

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { logIndex } from "@skein/common/ids";
 import { RESTORE_INDEX_AHEAD } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { fail, type Result } from "@skein/common/result";
 import { openBackup, type VerifiedBackupFile } from "@skein/common/system/backup/backup-file";
@@ -50,9 +51,9 @@ export async function writeRestoredState(
   const storeKey = storeKeyFromJson(head.storeKey);
   if (!storeKey.ok) return fail(`its store key is damaged (${storeKey.error})`);
   const { issueNodeCertificate } = await import("@skein/common/system/tls/certificates");
-  const { nodeId, role, clusterId, address } = config;
+  const { nodeId, role, clusterId } = config;
   const now = systemClock().wall();
-  const request = { nodeId, role, clusterId, addresses: [address], now };
+  const request = { nodeId, role, clusterId, addresses: listCertifiedAddresses(config), now };
   const identity = join(stateDir, "identity");
   writeNodeIdentity(
     identity,

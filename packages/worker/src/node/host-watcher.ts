@@ -7,6 +7,7 @@
 import { isIP } from "node:net";
 import os from "node:os";
 import { isDeepStrictEqual } from "node:util";
+import { parseHost } from "@skein/common/host-port";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { MachineFault } from "@skein/common/model/machine-fault";
@@ -114,9 +115,7 @@ export class HostWatcher {
 
   /** Takes the leader's list. DNS names stay, because they may follow a manager that moves. */
   setManagers(addresses: readonly string[]): void {
-    const names = this.#followed.managers.filter(
-      (address) => isIP(address.replace(/^\[|\]?:\d+$/g, "")) === 0,
-    );
+    const names = this.#followed.managers.filter((address) => isIP(parseHost(address) ?? "") === 0);
     this.#followed = { ...this.#followed, managers: [...new Set([...addresses, ...names])] };
     this.#save();
   }

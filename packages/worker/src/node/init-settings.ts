@@ -6,7 +6,9 @@ import {
   type SwarmSettings,
   validateFixedSettings,
 } from "@skein/common/api/swarm-spec";
-import { formatAddress, formatSubnet, parseSubnet } from "@skein/common/ipv4";
+import { must } from "@skein/common/assert";
+import { chooseUnroutedSubnet } from "@skein/common/hidden-routes";
+import { formatAddress, formatSubnet, parseSubnet, type Subnet } from "@skein/common/ipv4";
 import type { PlaneName } from "@skein/common/model/cluster";
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -58,6 +60,13 @@ export function parseInitSettings(
   if (!read.ok) return read;
   const autolock = read.value.autolock || request.AutoLockManagers;
   return ok({ ...read.value, autolock, ...(isSized && { subnetBits }) });
+}
+
+/** Every plane can use 10.64 to 10.127. Local clusters count up from 10.65, so this counts down. */
+export function chooseDefaultPool(routes: readonly Subnet[]): string {
+  const octets = [64, ...Array.from({ length: 63 }, (_, at) => 127 - at)];
+  const pools = octets.flatMap((octet) => parseSubnet(`10.${octet}.0.0/16`) ?? []);
+  return formatSubnet(must(chooseUnroutedSubnet(pools, routes), "a default pool"));
 }
 
 /** Returns the pool without host bits, if tasks can use all of it. */

@@ -9,6 +9,7 @@ import { getListenHost, type NodeConfig } from "@skein/common/model/node-config"
 import { toDialledAddress } from "@skein/common/model/port-map";
 import { fail, ok, type Result } from "@skein/common/result";
 import { pollUntil } from "@skein/common/system/poll";
+import { explainCaError } from "@skein/common/system/preflight/join-path";
 import {
   type CaClientError,
   type CaTlsOptions,
@@ -56,7 +57,8 @@ export async function checkCandidate(
   const { host, listenHost, port, tls, token } = candidate;
   const listed = await requestDialBack({ address: remote }, tls, { token });
   if (!listed.ok) {
-    if (listed.error.code === "unreachable") return fail(listed.error.message);
+    if (listed.error.code === "unreachable")
+      return fail(await explainCaError(remote, listed.error));
     return ok({ host, warnings: [describeUnchecked(remote, listed.error)] });
   }
   const [leader, ...others] = listed.value.managers;
@@ -143,10 +145,9 @@ async function dialEachOther(
     return { manager, warning: describeUnchecked(name, result.error) };
   }
   if (!result.ok) {
-    const error =
-      `the node cannot connect to manager ${name} at ${result.error.message}\n` +
-      `Open that TCP port, or give ${name} an address that all managers reach.`;
-    return { manager, error };
+    const remedy = `Open that TCP port, or give ${name} an address that all managers reach.`;
+    const cause = await explainCaError(manager.address, result.error, remedy);
+    return { manager, error: `the node cannot connect to manager ${name} at ${cause}` };
   }
 
   const response = result.value;

@@ -5,16 +5,18 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { checkCandidate, describeWrongAddress } from "./manager-check.ts";
 import { mkdirSync, rmSync } from "node:fs";
 import os from "node:os";
 import { dirname, join } from "node:path";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
+import { describeHiddenRoute } from "@skein/common/hidden-routes";
+import { MANAGER_PORT, withManagerPort } from "@skein/common/host-port";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
 import { formatNetworkModeError } from "@skein/common/model/cluster";
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import type { Availability } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import { PUBLISH_ALL } from "@skein/common/model/publish-addresses";
 import { fail, ok, type Result } from "@skein/common/result";
 import {
@@ -27,6 +29,7 @@ import { generateStoreKey, storeKeyFromJson } from "@skein/common/system/crypto/
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { pollUntil } from "@skein/common/system/poll";
+import { diagnoseJoinPath, explainCaError } from "@skein/common/system/preflight/join-path";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { RECORDING_DIRECTORY } from "@skein/common/system/telemetry/node-recording";
@@ -42,6 +45,7 @@ import { base36 } from "@skein/common/trust/base36";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { type BackupSource, RESTORE_FILE } from "@skein/common/wire/backup";
 import type { Worker } from "../agent/worker.ts";
+import { listHostRoutes } from "../planes/host-routes.ts";
 import {
   checkNetworkModeSupport,
   chooseNetworkMode,
@@ -50,13 +54,14 @@ import {
 import {
   detectAdvertiseAddress,
   findLocalAddressFor,
-  type HostPort,
-  parseHostPort,
+  type ResolvedAddress,
+  resolveAddress,
 } from "./advertise.ts";
 import { checkCanListen, isForeignAddress } from "./can-listen.ts";
 import { openBackupSource, writeRestoredState } from "./from-backup.ts";
 import { INGRESS_FILE } from "./ingress-file.ts";
-import { checkAddressPool } from "./init-settings.ts";
+import { checkAddressPool, chooseDefaultPool } from "./init-settings.ts";
+import { checkCandidate, describeWrongAddress } from "./manager-check.ts";
 
 /** How long `swarm init` and `join` wait for the new node to be in touch with a leader. */
 const JOIN_CONNECT_TIMEOUT_MS = 15_000;
@@ -96,9 +101,6 @@ export interface SwarmJoinRequest extends MembershipRequest {
   readonly token: string;
 }
 
-const MANAGER_PORT = 2377;
-const TASK_POOL = "10.64.0.0/16";
-
 export async function initCluster(
   options: WorkerProcessOptions,
   request: SwarmInitRequest,
@@ -124,7 +126,7 @@ export async function initCluster(
     nodeId: config.value.nodeId,
     role: "manager",
     clusterId: config.value.clusterId,
-    addresses: [config.value.address],
+    addresses: listCertifiedAddresses(config.value),
     now,
     lifeMs: request.settings.certificateLifeMs,
   });
@@ -171,32 +173,29 @@ async function buildFirstNodeConfig(
   options: WorkerProcessOptions,
   request: SwarmInitRequest,
 ): Promise<Result<NodeConfig, string>> {
-  const detected = detectAdvertiseAddress();
-  const advertised = chooseAddress(request.advertise, detected);
-  if (!advertised.ok) return advertised;
-  const listen = await chooseListenAddress(request.listen, advertised.value.host, detected);
-  if (!listen.ok) return listen;
-  const managerPort = advertised.value.port ?? listen.value.port ?? MANAGER_PORT;
-  const free = await checkCanListen(listen.value.host, nodePorts(options, managerPort));
-  if (!free.ok) return free;
+  const own = await chooseAddresses(options, request, detectAdvertiseAddress());
+  if (!own.ok) return own;
   const plane = await chooseNetworkMode(options.plane);
   if (!plane.ok) return plane;
-  const pool = checkAddressPool(request.pool || TASK_POOL, plane.value);
+  const pool = checkAddressPool(
+    request.pool || chooseDefaultPool(await listHostRoutes()),
+    plane.value,
+  );
   if (!pool.ok) return pool;
+  await warnOfHiddenRoute(pool.value, request);
   const random = systemRandom();
   const id = clusterId(random.id());
   const node = nodeId(base36(randomBytes(32), 25));
   const member = raftId(random.id());
-  const address = `${advertised.value.host}:${managerPort}`;
+  const address = `${own.value.address}:${own.value.managerPort}`;
   const config: NodeConfig = {
-    ...baseConfig(options, advertised.value.host, listen.value.host),
+    ...baseConfig(options, own.value),
     ...apiPortField(request),
     clusterId: id,
     clusterName: "default",
     nodeId: node,
     role: "manager",
     availability: request.availability,
-    managerPort,
     plane: plane.value,
     taskPool: pool.value,
     managers: [address],
@@ -214,7 +213,7 @@ export async function joinCluster(
   const token = parseJoinToken(request.token);
   if (!token.ok) return token;
   const failures: string[] = [];
-  for (const remote of request.remotes.map(withPort)) {
+  for (const remote of request.remotes.map(withManagerPort)) {
     const joined = await joinAt(options, request, remote, token.value.digest);
     if (joined.ok || !joined.error.isElsewhere) {
       return joined.ok ? joined : fail(joined.error.reason);
@@ -231,30 +230,28 @@ async function joinAt(
   digest: string,
 ) {
   const localAddress = await findLocalAddressFor(remote);
-  if (localAddress === undefined) return joinError(noManager(remote), true);
-  const advertised = chooseAddress(request.advertise, ok(localAddress));
-  if (!advertised.ok) return joinError(advertised.error);
-  const listen = await chooseListenAddress(request.listen, advertised.value.host, ok(localAddress));
-  if (!listen.ok) return joinError(listen.error);
-  const managerPort = advertised.value.port ?? listen.value.port ?? MANAGER_PORT;
-  const free = await checkCanListen(listen.value.host, nodePorts(options, managerPort));
-  if (!free.ok) return joinError(free.error);
+  if (localAddress === undefined) return joinError(await noManager(remote), true);
+  const chosen = await chooseAddresses(options, request, ok(localAddress));
+  if (!chosen.ok) return joinError(chosen.error);
   const root = await fetchRootCertificate(remote, digest);
-  if (!root.ok) return caError(root.error);
+  if (!root.ok) return caError(remote, root.error);
 
   const { token, availability } = request;
-  const own = { host: advertised.value.host, listenHost: listen.value.host, port: managerPort };
-  const reached = await checkCandidate({ ...own, token, tls: { ca: root.value } }, remote);
+  const { address, listenAddress: listenHost, managerPort: port } = chosen.value;
+  const candidate = { host: address, listenHost, port, token, tls: { ca: root.value } };
+  const reached = await checkCandidate(candidate, remote);
   if (!reached.ok) return joinError(reached.error, true);
   const { host, warnings } = reached.value;
-  if (host !== own.host && request.advertise !== "") {
-    return joinError(describeWrongAddress(own.host, host, "Run the same line with"));
+  if (host !== address && request.advertise !== "") {
+    return joinError(describeWrongAddress(address, host, "Run the same line with"));
   }
 
+  const own = { ...chosen.value, address: host };
+  const addresses = listCertifiedAddresses(own);
   const lacks = await listUnsupportedNetworkModes();
-  const what = { remote, token, name: options.name, availability, addresses: [host], lacks };
+  const what = { remote, token, name: options.name, availability, addresses, lacks };
   const certified = await requestJoinCertificate({ ...what, root: root.value });
-  if (!certified.ok) return caError(certified.error);
+  if (!certified.ok) return caError(remote, certified.error);
   const { issued } = certified.value;
   // A manager of an older version does not check whether this machine supports the plane.
   const unsupported = await checkNetworkModeSupport(issued.plane);
@@ -262,25 +259,30 @@ async function joinAt(
     return joinError(formatNetworkModeError(issued.plane, unsupported));
   }
   const config: NodeConfig = {
-    ...baseConfig(options, host, listen.value.host),
+    ...baseConfig(options, own),
     ...apiPortField(request),
     clusterId: issued.clusterId,
     clusterName: issued.clusterName,
     nodeId: issued.nodeId,
     role: issued.role,
     availability,
-    managerPort,
     plane: issued.plane,
     taskPool: issued.taskPool,
     managers: [...new Set([...issued.managers, remote])],
     ...(issued.portMap && { portMap: issued.portMap }),
   };
+  await warnOfHiddenRoute(issued.taskPool, request);
   writeIssuedIdentity(options, certified.value);
   writeNodeConfig(options.stateDir, config);
 
   if (issued.role === "manager") warnings.forEach(request.warn);
-  if (host !== own.host) request.warn(`This machine is behind NAT, and advertises ${host}.`);
+  if (host !== address) request.warn(`This machine is behind NAT, and advertises ${host}.`);
   return ok(config);
+}
+
+async function warnOfHiddenRoute(pool: string, { warn }: MembershipRequest): Promise<void> {
+  const warning = describeHiddenRoute("The address pool", pool, await listHostRoutes());
+  if (warning) warn(`${warning} Only a new cluster can have another --default-addr-pool.`);
 }
 
 function writeIssuedIdentity(
@@ -293,15 +295,9 @@ function writeIssuedIdentity(
   if (key?.ok === true) writeStoreKey(directory, key.value);
 }
 
-/** Includes the manager port, which a worker needs once it is promoted. */
-function nodePorts(
-  { controlPort, dataPort }: WorkerProcessOptions,
-  managerPort: number,
-): readonly number[] {
-  return [managerPort, controlPort, dataPort];
-}
-
-function noManager(remote: string): string {
+async function noManager(remote: string): Promise<string> {
+  const cause = await diagnoseJoinPath(remote);
+  if (cause !== undefined) return `Cannot join at ${remote}: ${cause}`;
   return (
     `Cannot join at ${remote}: no response\n` +
     "Check that no firewall blocks that port. To see the address, run on a manager: " +
@@ -309,8 +305,8 @@ function noManager(remote: string): string {
   );
 }
 
-function caError({ code, message }: CaClientError) {
-  return joinError(message, code === "unreachable");
+async function caError(remote: string, error: CaClientError) {
+  return joinError(await explainCaError(remote, error), error.code === "unreachable");
 }
 
 function joinError(reason: string, isElsewhere = false) {
@@ -361,13 +357,13 @@ export function writeNodeConfig(stateDir: string, config: NodeConfig): void {
   replaceFile(join(stateDir, "node.json"), `${JSON.stringify(config, null, 2)}\n`);
 }
 
-function baseConfig(options: WorkerProcessOptions, address: string, listen: string) {
+function baseConfig(options: WorkerProcessOptions, { listenAddress, ...own }: ChosenAddresses) {
   const { name, controlPort, dataPort, apiSocket, defaultDirectory } = options;
   return {
     schema: 1,
     name,
-    address,
-    ...(listen === address ? {} : { listenAddress: listen }),
+    ...own,
+    ...(listenAddress !== own.address && { listenAddress }),
     controlPort,
     dataPort,
     apiSocket,
@@ -388,9 +384,29 @@ function clearIdentity(options: WorkerProcessOptions): string {
   return directory;
 }
 
-function chooseAddress(requested: string, fallback: Result<string, string>) {
-  if (requested !== "") return parseHostPort(requested, "advertise address");
-  return fallback.ok ? ok({ host: fallback.value, port: undefined }) : fallback;
+interface ChosenAddresses extends Pick<NodeConfig, "address" | "addressName" | "managerPort"> {
+  readonly listenAddress: string;
+}
+
+/** Also checks the ports. A worker needs the manager port once it is promoted. */
+async function chooseAddresses(
+  { controlPort, dataPort }: WorkerProcessOptions,
+  request: MembershipRequest,
+  detected: Result<string, string>,
+): Promise<Result<ChosenAddresses, string>> {
+  const stated = request.advertise === "" ? detected : ok(request.advertise);
+  const advertised = stated.ok ? await resolveAddress(stated.value, "advertise address") : stated;
+  if (!advertised.ok) return advertised;
+  const { host: address, port, name } = advertised.value;
+  const listen = await chooseListenAddress(request.listen, address, detected);
+  if (!listen.ok) return listen;
+
+  const listenAddress = listen.value.host;
+  const managerPort = port ?? listen.value.port ?? MANAGER_PORT;
+  const free = await checkCanListen(listenAddress, [managerPort, controlPort, dataPort]);
+  return free.ok
+    ? ok({ address, listenAddress, managerPort, ...(name && { addressName: name }) })
+    : free;
 }
 
 /**
@@ -401,15 +417,11 @@ async function chooseListenAddress(
   requested: string,
   advertised: string,
   detected: Result<string, string>,
-): Promise<Result<HostPort, string>> {
-  const listen = parseHostPort(requested || "0.0.0.0", "listen address");
-  if (!listen.ok || !["0.0.0.0", "::"].includes(listen.value.host)) return listen;
+): Promise<Result<ResolvedAddress, string>> {
+  const listen = await resolveAddress(requested.replace(/^$|^\[::\]/, "0.0.0.0"), "listen address");
+  if (!listen.ok || listen.value.host !== "0.0.0.0") return listen;
   const isTranslated = detected.ok && (await isForeignAddress(advertised));
   return ok({ host: isTranslated ? detected.value : advertised, port: listen.value.port });
-}
-
-function withPort(remote: string): string {
-  return /:\d+$/.test(remote) ? remote : `${remote}:${MANAGER_PORT}`;
 }
 
 export function hostName(): string {

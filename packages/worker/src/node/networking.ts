@@ -1,6 +1,7 @@
 /** Makes the parts that carry the traffic of tasks, and those that link a node to its peers. */
 
 import { join } from "node:path";
+import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import { toMappedAddress } from "@skein/common/model/port-map";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
@@ -114,7 +115,7 @@ function createRenewer(
     log,
     metrics,
     directory: join(stateDir, "identity"),
-    address: config.address,
+    addresses: listCertifiedAddresses(config),
     random: systemRandom(),
     managers: () =>
       listManagers(context).map((at) => toMappedAddress(portMap, at) ?? toDialAddress(own, at)),

@@ -1,7 +1,6 @@
 /** The parts of a running node, and the order in which they start and end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitForVote } from "./wait-for-vote.ts";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
@@ -27,6 +26,7 @@ import { removeStandaloneFiles } from "./standalone-engine.ts";
 import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
 import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
+import { waitForVote } from "./wait-for-vote.ts";
 
 /**
  * How long the leader is asked to wait for an agent that restarts with its tasks running. No leader

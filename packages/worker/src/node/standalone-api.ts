@@ -4,7 +4,6 @@
  */
 
 import type { RequestListener, ServerResponse } from "node:http";
-import { findPinnedAddress } from "./follow-address.ts";
 import type { Socket } from "node:net";
 import { badRequest, WARNINGS_HEADER } from "@skein/common/api/api-error";
 import type { NonManagerStatusResponse } from "@skein/common/api/status-response";
@@ -39,6 +38,7 @@ import { ContainerApi, createBugReporter } from "../api/container-api.ts";
 import { countLocalImages } from "../images/open-images.ts";
 import { SWARM_BODY_BYTES_MAX } from "../limits.ts";
 import { listUnsupportedNetworkModes } from "../planes/open-plane.ts";
+import { findPinnedAddress } from "./follow-address.ts";
 import { initSettingsSchema, parseInitSettings } from "./init-settings.ts";
 import {
   initCluster,
@@ -240,8 +240,6 @@ async function joinSwarm(
   const fields = decodeSwarmRequest(joinSchema, body);
   const joined = await joinCluster(home, {
     ...parseNodeOptions(fields),
-    // The node would move to the worker's own `--advertise-addr` at once, so that one is checked.
-    advertise: fields.AdvertiseAddr || (findPinnedAddress() ?? ""),
     warn,
     remotes: fields.RemoteAddrs ?? [],
     token: fields.JoinToken ?? "",
@@ -259,7 +257,8 @@ function parseNodeOptions(fields: Decoded<typeof nodeSchema>) {
   }
   return {
     listen: fields.ListenAddr ?? "",
-    advertise: fields.AdvertiseAddr ?? "",
+    // The node would move to the worker's own `--advertise-addr` at once, so it begins there.
+    advertise: fields.AdvertiseAddr || (findPinnedAddress() ?? ""),
     availability: availability.output,
     apiPort: fields.ApiPort ?? 0,
   };

@@ -8,7 +8,11 @@ describe("addresses of bridge networks", () => {
   it("has a subnet for every network, apart from the machine's own", () => {
     const taken = new Set<string>();
     for (let at = 0; at < BRIDGE_NETWORKS_MAX; at += 1) {
-      const chosen = chooseBridgeSubnet(undefined, [...taken], ["172.18.3.4/16"]);
+      const chosen = chooseBridgeSubnet(
+        undefined,
+        [...taken],
+        [parseSubnet("172.18.3.4/16") ?? []].flat(),
+      );
       if (chosen.ok && !chosen.value.startsWith("172.18.")) taken.add(chosen.value);
     }
     expect(taken.size).to.equal(BRIDGE_NETWORKS_MAX);

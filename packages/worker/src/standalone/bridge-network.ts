@@ -9,6 +9,7 @@ import {
   validateAddressRange,
 } from "@skein/common/api/network-request";
 import { must } from "@skein/common/assert";
+import { chooseUnroutedSubnet } from "@skein/common/hidden-routes";
 import {
   formatAddress,
   formatSubnet,
@@ -112,7 +113,7 @@ export function listIgnoredBridgeOptions({ options = {} }: BridgeNetwork): reado
 export function chooseBridgeSubnet(
   requested: string | undefined,
   taken: readonly string[],
-  avoided: readonly string[],
+  avoided: readonly Subnet[],
 ): Checked<string> {
   if (requested !== undefined) {
     const subnet = parseSubnet(requested);
@@ -125,12 +126,15 @@ export function chooseBridgeSubnet(
     const message = "invalid pool request: Pool overlaps with other one on this address space";
     return apiError(403, "bad-request", message);
   }
-  const used = parseAll([...taken, ...avoided]);
+  const used = parseAll(taken);
   const size = 2 ** (32 - BITS);
+  const free: Subnet[] = [];
   for (let base = FIRST; base < POOL.base + POOL.size; base += size) {
     const subnet = { base, size, bits: BITS };
-    if (!overlaps(subnet, used)) return ok(formatSubnet(subnet));
+    if (!overlaps(subnet, used)) free.push(subnet);
   }
+  const chosen = chooseUnroutedSubnet(free, avoided);
+  if (chosen !== undefined) return ok(formatSubnet(chosen));
   return badRequest("all predefined address pools have been fully subnetted\nSpecify --subnet.");
 }
 

@@ -2,13 +2,13 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { validateIpamRules } from "@skein/common/address-range";
 import type { Checked } from "@skein/common/api/api-error";
 import { apiError, badRequest, notFound, unsupported } from "@skein/common/api/api-error";
 import { deriveHexId } from "@skein/common/api/container";
 import type { EngineNetworkCreate } from "@skein/common/api/network-request";
 import { readAddressRange, validateNetworkName } from "@skein/common/api/network-request";
+import type { Subnet } from "@skein/common/ipv4";
 import { formatMachineFault, type MachineFault } from "@skein/common/model/machine-fault";
 import { MTU_OPTION, validateNetworkMtu } from "@skein/common/model/network-options";
 import { ok } from "@skein/common/result";
@@ -71,7 +71,7 @@ export class BridgeNetworkStore {
     return found === undefined ? notFound("network", reference) : ok(found);
   }
 
-  create(request: EngineNetworkCreate): Checked<BridgeNetwork> {
+  create(request: EngineNetworkCreate, hostRoutes: readonly Subnet[] = []): Checked<BridgeNetwork> {
     const { Name: name = "" } = request;
     const invalid = validateNetworkName(name, true);
     if (invalid !== undefined) return invalid;
@@ -88,12 +88,9 @@ export class BridgeNetworkStore {
       const full = `this node already has ${BRIDGE_NETWORKS_MAX}\nRun: docker network prune`;
       return apiError(503, "limit-reached", `Cannot create network ${name}: ${full}`);
     }
-    const hostSubnets = Object.values(networkInterfaces())
-      .flat()
-      .map((info) => info?.cidr ?? "");
     const taken = this.list().map((network) => network.subnet);
     const { pool, pool6 = {} } = splitBridgePools(request);
-    const subnet = chooseBridgeSubnet(pool.Subnet, taken, hostSubnets);
+    const subnet = chooseBridgeSubnet(pool.Subnet, taken, hostRoutes);
     if (!subnet.ok) return subnet;
     const id = randomBytes(32).toString("hex");
     const taken6 = this.#custom.flatMap((network) => network.ipv6?.subnet ?? []);

@@ -6,6 +6,7 @@
 import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
+import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -123,6 +124,8 @@ async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Pr
       `Cannot ${what}: the cluster still has a quorum, led by ${leader}\n${other}`,
     );
   }
+  const own = probes.find((probe) => probe.node === node)?.status;
+  if (own?.members.length === 0) throw new CommandError(EMPTY_LOG_MESSAGE);
   const pids = listLiveNodePids(local.stateDir, node).filter((pid) => pid === node.pids.manager);
   for (const pid of pids) killProcess(pid, "SIGKILL");
   await waitForProcessExit(pids);

@@ -6,6 +6,7 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
 import { pollUntil } from "@skein/common/system/poll";
+import { explainCaError } from "@skein/common/system/preflight/join-path";
 import { isValidAt } from "@skein/common/trust/expiry";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { ApiClient } from "../../api/client.ts";
@@ -124,9 +125,9 @@ async function fetchClusterRoot(remote: string, token: string): Promise<string> 
   const { fetchRootCertificate } = await import("@skein/common/system/tls/ca-client");
   const root = await fetchRootCertificate(remote, parsed.value.digest);
   if (root.ok) return root.value;
-  const { code, message } = root.error;
+  const { code } = root.error;
   const check = code === "unreachable" ? "Check that no firewall blocks that port. " : "";
-  throw new Error(`${message}\n${check}${GET_LINE}`);
+  throw new Error(await explainCaError(remote, root.error, `${check}${GET_LINE}`));
 }
 
 interface Return {

@@ -1,4 +1,6 @@
 /** Asks a running node to join a cluster, and reports the result. */
+
+import { withManagerPort } from "@skein/common/host-port";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { ApiClient } from "../../api/client.ts";
 import {
@@ -21,7 +23,6 @@ export interface MembershipFlags extends GlobalFlags {
 const WHAT = "join the cluster";
 /** Longer than the node's own waits: for its checks, for a leader and for its vote. */
 const JOIN_TIMEOUT_MS = 120_000;
-const MANAGER_PORT = 2377;
 /** The checks that a node can fail and still run plain programs, with what each affects. */
 const OPTIONAL_FEATURES: Readonly<Record<string, string>> = {
   namespaces: "containers",
@@ -38,7 +39,7 @@ const OPTIONAL_FEATURES: Readonly<Record<string, string>> = {
 /** Returns "host:port". A URL of the manager is accepted too, as the download line shows one. */
 export function parseManagerAddress(text: string): Result<string, string> {
   const address = text.replace(/^(?:https?|tcp):\/\/([^/]*).*$/, "$1");
-  const remote = /:\d+$/.test(address) ? address : `${address}:${MANAGER_PORT}`;
+  const remote = withManagerPort(address);
   if (!/[/@?#]/.test(remote) && URL.canParse(`https://${remote}`)) return ok(remote);
   return fail(`${text} is not a manager's address\nUse HOST:PORT, such as 10.0.0.1:2377.`);
 }

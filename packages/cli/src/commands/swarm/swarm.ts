@@ -115,7 +115,7 @@ function addInitAndJoin(swarm: SkeinCommand): void {
     .addOption(
       new Option(
         "--default-addr-pool <cidr>",
-        "Addresses of tasks (default: 10.64.0.0/16)",
+        "Addresses of tasks (default: 10.64.0.0/16, unless the machine has a route there)",
       ).conflicts("fromBackup"),
     )
     .option(...HEARTBEAT, parseDurationFlag)
@@ -208,7 +208,11 @@ async function init(flags: JoinFlags): Promise<void> {
     };
     // A restore has no timeout, because a backup may hold gigabytes of bundles.
     const limit = Backup === undefined ? {} : { timeoutMs: 0 };
-    return callApi(api, { method: "POST", path: "/swarm/init", body, ...limit }, what);
+    return callApi(
+      api,
+      { method: "POST", path: "/swarm/init", body, warn: printNotice, ...limit },
+      what,
+    );
   });
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   if (flags.json === true) return printJson({ nodeId, backup: report });

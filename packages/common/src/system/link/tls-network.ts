@@ -4,6 +4,7 @@
  */
 
 import { createSecureContext, type SecureContext } from "node:tls";
+import { parseHost, parseHostPort } from "../../host-port.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Log } from "../../io/log.ts";
 import type { Metrics } from "../../io/metrics.ts";
@@ -205,7 +206,8 @@ class WsNetwork implements TlsNetwork {
     accept: Acceptors,
     ready: (error: string | undefined) => void,
   ): TlsListener {
-    const where = splitAddress(address);
+    const parsed = parseHostPort(address);
+    const where = parsed.ok ? { ...parsed.value, port: parsed.value.port ?? 0 } : undefined;
     const listener = new LinkListener({
       identity: this.#identity,
       isRemoved: (node) => this.#removed.has(node),
@@ -237,7 +239,7 @@ class WsNetwork implements TlsNetwork {
 
   dial(target: DialTarget, given: LinkReceiver): Dial {
     const receiver = target.expectRole === "manager" ? this.demoted.watch(given) : given;
-    const host = splitAddress(target.address)?.host ?? "";
+    const host = parseHost(target.address) ?? "";
     const identity = this.#identity;
     let link: WsLink | undefined;
     const mapped = toMappedAddress(this.#dialMap, target.address);
@@ -274,7 +276,8 @@ class WsNetwork implements TlsNetwork {
       },
       failed: (end) => {
         this.#dials.delete(dial);
-        this.#options.metrics.count("skein_dial_failures_total", 1, { kind: end.kind });
+        if (!target.isProbe)
+          this.#options.metrics.count("skein_dial_failures_total", 1, { kind: end.kind });
         receiver.closed(end);
       },
     });
@@ -291,7 +294,7 @@ class WsNetwork implements TlsNetwork {
 
   setCut(addresses: Iterable<string>, deafTo: Iterable<string> = []): void {
     const hosts = (texts: Iterable<string>): ReadonlySet<string> =>
-      new Set(Array.from(texts, (text) => splitAddress(text)?.host ?? text));
+      new Set(Array.from(texts, (text) => parseHost(text) ?? text));
     this.#cut = hosts(addresses);
     this.#deafTo = hosts(deafTo);
     for (const link of this.#links)
@@ -455,13 +458,4 @@ class WsNetwork implements TlsNetwork {
 
 function removedReason(node: string): string {
   return `Node ${node} was removed from the cluster.`;
-}
-
-/** "host:port", "[v6]:port" or a host alone. */
-function splitAddress(
-  address: string,
-): { readonly host: string; readonly port: number } | undefined {
-  const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(address);
-  const host = match?.[1] ?? match?.[2];
-  return host === undefined ? undefined : { host, port: Number(match?.[3] ?? 0) };
 }

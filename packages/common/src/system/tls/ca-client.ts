@@ -43,6 +43,7 @@ export interface CaClientError {
     | "malformed"
     | "unsupported";
   readonly message: string;
+  readonly isTimeout?: boolean;
 }
 
 export interface IssuedIdentity {
@@ -213,6 +214,7 @@ async function callCa(
   { body, tls, expect }: CaRequest,
 ): Promise<Result<CaResponse, CaClientError>> {
   const text = body === undefined ? "" : JSON.stringify(body);
+  let isTimeout = false;
   const options: HttpRequestOptions = {
     url: `https://${remote}${path}`,
     method: body === undefined ? "GET" : "POST",
@@ -224,10 +226,14 @@ async function callCa(
     timeout: CA_TIMEOUT_MS,
     checkServerIdentity: (_host, certificate) => requireManager(certificate, expect),
     onRequest: (request) =>
-      request.on("timeout", () => request.destroy(new Error(`no response in ${CA_TIMEOUT_MS} ms`))),
+      request.on("timeout", () => {
+        isTimeout = true;
+        request.destroy(new Error(`no response in ${CA_TIMEOUT_MS} ms`));
+      }),
   };
   const response = await fetchHttpText(options, CA_RESPONSE_BYTES_MAX);
-  if (!response.ok) return fail({ code: "unreachable", message: `${remote}: ${response.error}` });
+  if (!response.ok)
+    return fail({ code: "unreachable", message: `${remote}: ${response.error}`, isTimeout });
   return parseResponse(response.value.status, response.value.text);
 }
 

@@ -1,9 +1,11 @@
 /** `swarm join` on a node whose certificate has expired. The node keeps its id and its key. */
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
+import { withManagerPort } from "../../host-port.ts";
 import type { Log } from "../../io/log.ts";
 import { tryParseJson } from "../../json.ts";
 import type { NodeConfig } from "../../model/node-config.ts";
+import { listCertifiedAddresses } from "../../model/node-config.ts";
 import { fail, type Result } from "../../result.ts";
 import { decodeWith } from "../../schema.ts";
 import { describeInvalidPeriod, isValidAt } from "../../trust/expiry.ts";
@@ -18,7 +20,6 @@ import { type NodeIdentity, parseNodeIdentity, writeNodeCertificate } from "./id
 /** How long a rejoin waits for managers that have just started to elect a leader. */
 const REJOIN_RETRY_MS = 5000;
 const REJOIN_PAUSE_MS = 250;
-const MANAGER_PORT = 2377;
 
 const joinSchema = v.object({
   RemoteAddrs: v.nullish(v.pipe(v.array(v.string()), v.maxLength(16)), []),
@@ -42,10 +43,11 @@ export async function serveRejoin(deps: RejoinDeps, body: Buffer): Promise<Reply
   if (isValidAt(identity, wall())) return ALREADY_IN_SWARM_REPLY;
   const fields = decodeWith(joinSchema, tryParseJson(body.toString("utf8")));
   if (!fields.ok) return errorReply(400, "bad-request", fields.error.reason);
-  const remotes = fields.value.RemoteAddrs.map((remote) =>
-    /:\d+$/.test(remote) ? remote : `${remote}:${MANAGER_PORT}`,
-  );
-  const request = { token: fields.value.JoinToken.trim(), addresses: [config.address] };
+  const remotes = fields.value.RemoteAddrs.map(withManagerPort);
+  const request = {
+    token: fields.value.JoinToken.trim(),
+    addresses: listCertifiedAddresses(config),
+  };
   const issued = await askManagers(identity, remotes, request);
   if (!issued.ok) return errorReply(400, "bad-request", issued.error.message);
   const renewed = installCertificate(directory, identity, issued.value, wall());

@@ -9,6 +9,7 @@ import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
+import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
@@ -40,10 +41,6 @@ export interface OpenedMemberLog {
 
 /** The name of a command-line flag, and of an equivalent marker file in the node's directory. */
 export const FORCE_NEW_CLUSTER = "force-new-cluster";
-
-export const EMPTY_LOG_MESSAGE =
-  "Cannot force a new cluster: this manager's log is empty, so it has none of the cluster's state\n" +
-  "Run the command on another manager, or restore a backup.";
 
 /** A corrupt log is moved aside if other managers have its contents (see member-file.ts). */
 export async function openMemberLog(options: MemberLogOptions): Promise<OpenedMemberLog> {

@@ -1,12 +1,11 @@
 /** /nodes, /tasks and /configs. */
 
 import { badRequest } from "@skein/common/api/api-error";
-import { checkPromotion } from "../workers/check-promotion.ts";
-import { isCurrentManager } from "../../../trust/peer-standing.ts";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { nodeName } from "../../../store/node-name.ts";
+import { isCurrentManager } from "../../../trust/peer-standing.ts";
 import { listRootCertificates } from "../../../trust/root-certificates.ts";
 import {
   buildConfigCreate,
@@ -30,6 +29,7 @@ import { listTasks, TASK_FILTERS } from "../../tasks.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { getParameter, jsonBody, readFilters } from "../request.ts";
+import { checkPromotion } from "../workers/check-promotion.ts";
 
 const nodeList = linearizable((backend, request) => {
   const filters = orThrow(readFilters(request, NODE_FILTERS));

@@ -1,12 +1,11 @@
 /** /swarm: the cluster's trust settings and join tokens. Also `/skein/v1/ca`, for managers. */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
-import { EMPTY_LOG_MESSAGE } from "../../../replication/shell/member-log.ts";
 import { pickChangedLabels } from "@skein/common/api/cluster-labels";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { readSwarmSpec, type SwarmSettings } from "@skein/common/api/swarm-spec";
 import type { Cluster } from "@skein/common/model/cluster";
-import { quorumSize } from "@skein/common/model/manager-count";
+import { EMPTY_LOG_MESSAGE, quorumSize } from "@skein/common/model/manager-count";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import { ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
