@@ -13,7 +13,7 @@ import { expect } from "chai";
 import { buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { IS_LONG } from "../support/tier.ts";
-import { until } from "../support/wait.ts";
+import { until, within } from "../support/wait.ts";
 import { BridgedHosts } from "./network.ts";
 
 const DEADLINE_MS = 60_000;
@@ -116,7 +116,7 @@ describe("the checks of a join", function joinChecks() {
     await until(DEADLINE_MS, "four voters", async () => (await countVoters(first)) === 4);
   });
 
-  it("dial nothing for a stranger or the workers' token, and no other host for a node", async () => {
+  it("dial nothing for a stranger or a new worker, and no other host for a node", async () => {
     const first = await create();
     const { caPem: ca, certificatePem: cert, privateKeyPem: key } = identityOf(first);
     const manager = { address: `${first.address}:2377` };
@@ -139,7 +139,7 @@ describe("the checks of a join", function joinChecks() {
       .that.includes("another node");
   });
 
-  it("only warn of an earlier release, but never report a manager without a vote", async function released() {
+  it("only warn of an earlier release, but wait for the vote", async function released() {
     // A shallow clone lacks the release.
     if (!hasRelease(UNCHECKED_RELEASE)) this.skip();
     const old = buildRelease(UNCHECKED_RELEASE);
@@ -278,13 +278,10 @@ describe("the checks of a join", function joinChecks() {
       run(4, `curl -sm 30 --noproxy * http://${address}:8000/`);
     await until(DEADLINE_MS, "the task serves", () => visit(first).catch(() => ""));
 
-    const since = performance.now();
-    await until(12_000, "a relay, before the handshake times out", () =>
-      visit(second).catch(() => ""),
+    const served = until(DEADLINE_MS, "the port opens", () => visit(second).catch(() => ""));
+    expect(await within(8000, "a relay, long before the handshake times out", served)).to.equal(
+      "served",
     );
-    const tookMs = Math.round(performance.now() - since);
-    console.log(`      first request: ${tookMs} ms`);
-    expect(tookMs).to.be.below(12_000);
   });
 });
 

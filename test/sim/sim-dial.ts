@@ -93,7 +93,7 @@ export class SimDial implements Dial {
     this.#restartDeadline(chooseTlsTimeoutMs(this.#target));
     if (network.dropsTls(...this.#hosts())) return;
     if (this.#target.isProbe) {
-      const rejected = (): void => this.#fail({ kind: "protocol", reason: "wrong TLS version" });
+      const rejected = (): void => this.#fail({ kind: "protocol", reason: "no shared cipher" });
       owner.process.clock.deliver(this.#trips(2) + network.backlogMs(owner.process.host), () => {
         owner.knocking.delete(this);
         process.clock.deliver(this.#trips(1), rejected);

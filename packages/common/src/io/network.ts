@@ -110,7 +110,7 @@ export interface DialTarget {
   readonly handshakeTimeoutMs?: number;
   /** An open link to this address has gone silent, so the direct path may be broken. */
   readonly isSilent?: boolean;
-  /** Offers a TLS version that listeners reject at no cost. Their rejection is `protocol`. */
+  /** Offers only a cipher that listeners reject at no cost. Their rejection is `protocol`. */
   readonly isProbe?: boolean;
 }
 

@@ -6,7 +6,7 @@ import type { Clock } from "../io/clock.ts";
 import type { Dial, LinkReceiver, Network } from "../io/network.ts";
 import { bindReceiver } from "./outgoing-call.ts";
 
-/** A dial has stalled after this long. The relay must open before the shortest wait for TLS ends. */
+/** A dial has stalled after this long. The relay must open within the shortest wait for TLS. */
 const STALLED_MS = 1000;
 /** A process that takes longer to answer a probe is slow. */
 const PROBE_MS = 500;

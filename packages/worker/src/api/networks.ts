@@ -18,7 +18,7 @@ import { describeHiddenRoute } from "@skein/common/hidden-routes";
 import { networkId } from "@skein/common/ids";
 import { empty, errorReply, json, orThrow, type Reply } from "@skein/common/system/http/reply";
 import { type RouteRequest, requireBody, requireFilters } from "@skein/common/system/http/router";
-import { listHostRoutes } from "../planes/host-routes.ts";
+import { listHostRoutes } from "@skein/common/system/preflight/host-routes";
 import {
   type BridgeNetwork,
   findByReference,

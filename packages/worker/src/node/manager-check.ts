@@ -103,7 +103,8 @@ export async function checkPromotion(
 }
 
 export function describeWrongAddress(host: string, reached: string, remedy: string): string {
-  return `the managers reach the node at ${reached}, but not at ${host}\n${remedy} --advertise-addr ${reached}`;
+  const cause = `the managers reach the node at ${reached}, but not at ${host}`;
+  return `${cause}\n${remedy} --advertise-addr ${reached}`;
 }
 
 /** The leader goes first, because it knows best which of the others are reachable. */

@@ -29,6 +29,7 @@ import { generateStoreKey, storeKeyFromJson } from "@skein/common/system/crypto/
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { pollUntil } from "@skein/common/system/poll";
+import { listHostRoutes } from "@skein/common/system/preflight/host-routes";
 import { diagnoseJoinPath, explainCaError } from "@skein/common/system/preflight/join-path";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
@@ -45,7 +46,6 @@ import { base36 } from "@skein/common/trust/base36";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { type BackupSource, RESTORE_FILE } from "@skein/common/wire/backup";
 import type { Worker } from "../agent/worker.ts";
-import { listHostRoutes } from "../planes/host-routes.ts";
 import {
   checkNetworkModeSupport,
   chooseNetworkMode,

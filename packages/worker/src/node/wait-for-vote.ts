@@ -37,6 +37,7 @@ export async function waitForVote({
     return undefined;
   return (
     "this manager was admitted, but has no vote yet, and goes on trying\n" +
-    `Check that the managers reach ${address}:${managerPort}. To give up, run: skein swarm leave --force`
+    `Check that the managers reach ${address}:${managerPort}. ` +
+    "To give up, run: skein swarm leave --force"
   );
 }

@@ -19,7 +19,12 @@ export const LINK_PROTOCOL_HEADER = "x-skein-protocol";
 export const LINK_REJECTION_HEADER = "x-skein-refused";
 export const LINK_ADDRESS_HEADER = "x-skein-address";
 
-const PROBE_TLS: ConnectionOptions = { maxVersion: "TLSv1.2", ca: [] };
+/** Node.js supports this cipher, but does not enable it. */
+const PROBE_TLS: ConnectionOptions = {
+  minVersion: "TLSv1.3",
+  ciphers: "TLS_AES_128_CCM_SHA256",
+  ca: [],
+};
 
 /**
  * A TLS session to resume, which saves both sides the costly half of a handshake. A resumed

@@ -179,7 +179,7 @@ export class LinkListener {
     this.#server.on("secureConnection", (socket) => this.#deadlines.watch(socket));
     this.#server.on("tlsClientError", (error: NodeJS.ErrnoException) => {
       // Nodes probe each other this way (`DialTarget.isProbe`).
-      if (error.code === "ERR_SSL_UNSUPPORTED_PROTOCOL") return;
+      if (error.code === "ERR_SSL_NO_SHARED_CIPHER") return;
       this.#options.rejected("handshake", { error: error.message });
     });
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));

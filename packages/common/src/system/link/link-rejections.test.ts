@@ -241,6 +241,15 @@ describe("the listener refuses", () => {
     expect(logged).to.deep.equal(["warn: link refused: handshake"]);
   });
 
+  it("a probe, which counts as no failure", async () => {
+    const before = rejections("handshake");
+    const probe = new Recorder();
+    server.dial({ address: `127.0.0.1:${port}`, path: "/raft", isProbe: true }, probe);
+    await until("the answer", () => probe.ends.length > 0);
+    expect(probe.ends[0]?.kind).to.equal("protocol");
+    expect(rejections("handshake")).to.equal(before);
+  });
+
   const half = Buffer.concat([frameHead(1000), Buffer.alloc(10)]);
   const frames: readonly Hostile[] = [
     { name: "noise", bytes: Buffer.alloc(512, 0xf7) },

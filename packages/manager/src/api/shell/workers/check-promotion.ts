@@ -33,7 +33,7 @@ export async function checkPromotion(
   const check = info.ok ? info.value.promotion : undefined;
   if (check === undefined) {
     return ok([
-      `Node ${name} runs an earlier release, and was not checked. See whether it votes: skein status`,
+      `Node ${name} runs an earlier release, and was not checked. To see its vote: skein status`,
     ]);
   }
   return check.error === undefined

@@ -1,7 +1,7 @@
 /** The networks that this machine reaches. A range of Skein's hides those that it overlaps. */
 import { networkInterfaces } from "node:os";
-import { parseSubnet, type Subnet } from "@skein/common/ipv4";
-import { runProbe } from "@skein/common/system/preflight/run-probe";
+import { parseSubnet, type Subnet } from "../../ipv4.ts";
+import { runProbe } from "./run-probe.ts";
 
 /** Shorter prefixes stand for the whole internet, as a VPN's 0.0.0.0/1 does. */
 const ROUTE_BITS_MIN = 8;
