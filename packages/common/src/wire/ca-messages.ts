@@ -48,7 +48,7 @@ export const dialBackRequestSchema = v.object({
       host: shortText,
       port: v.pipe(count, v.maxValue(65_535)),
       /** The pre-shared key of the candidate's listener. */
-      key: v.pipe(base64, v.length(44)),
+      key: shortText,
     }),
   ),
 });

@@ -2,7 +2,7 @@
  * A manager's trial connection to a candidate. A joining machine has no certificate yet, so both
  * ends prove their identity with a pre-shared key, which the candidate has sent over `/ca`.
  */
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer } from "node:tls";
 import type { DialBackRequest } from "../../wire/ca-messages.ts";
@@ -17,16 +17,16 @@ export async function withDialBackListener<T>(
   where: { readonly host: string; readonly port: number },
   use: (key: string) => Promise<T>,
 ): Promise<T> {
-  const psk = randomBytes(32);
+  const key = randomBytes(32).toString("base64");
   const server = createServer({
     ...TLS,
-    pskCallback: () => psk,
+    pskCallback: () => toPsk(key),
     handshakeTimeout: DIAL_BACK_STEP_MS,
   });
   server.on("secureConnection", (socket) => socket.destroy());
   server.on("tlsClientError", (_error, socket) => socket.destroy());
   await once(server.listen(where), "listening");
-  return use(psk.toString("base64")).finally(() => server.close());
+  return use(key).finally(() => server.close());
 }
 
 /** Resolves to the reason if the holder of the key does not answer at that address. */
@@ -35,7 +35,7 @@ export function dialBack({
   port,
   key,
 }: NonNullable<DialBackRequest["target"]>): Promise<string | undefined> {
-  const pskCallback = () => ({ psk: Buffer.from(key, "base64"), identity: "skein" });
+  const pskCallback = () => ({ psk: toPsk(key), identity: "skein" });
   // Without roots, no certificate can take the place of the key.
   const socket = connect({ ...TLS, host, port, pskCallback, ca: [], timeout: DIAL_BACK_STEP_MS });
   return new Promise<string | undefined>((resolve) => {
@@ -45,4 +45,9 @@ export function dialBack({
       resolve(syscall === "connect" ? code : "another program answers there"),
     );
   }).finally(() => socket.destroy());
+}
+
+/** OpenSSL limits the length of a key. */
+function toPsk(key: string): Buffer {
+  return createHash("sha256").update(key).digest();
 }
