@@ -33,6 +33,7 @@ export type MachineCheck =
   | "clock"
   | "ports"
   | "mtu"
+  | "path"
   | "relay"
   /** A check timed out or could not run. */
   | "unchecked";
@@ -57,6 +58,9 @@ export const DISK_CHECK = "disk";
 
 /** With a service's name, the `check` of a fault that says that most of its requests fail. */
 export const REQUESTS_CHECK_PREFIX = "requests/";
+
+/** The checks whose faults say that tasks cannot reach another node. */
+export const PATH_CHECKS: readonly string[] = ["path", "mtu"];
 
 /** The checks that a machine must pass to run any container. */
 export const IMAGE_CHECKS: readonly MachineCheck[] = ["namespaces", "crun", "overlay"];

@@ -20,6 +20,7 @@ export const PROBLEM_SEVERITIES = {
   "node-down": "critical",
   "node-copied": "critical",
   "node-degraded": "warning",
+  "path-dead": "critical",
   "disk-unmounted": "critical",
   "disk-full": "critical",
   "disk-low": "warning",

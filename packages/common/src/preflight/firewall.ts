@@ -81,13 +81,16 @@ export function explainUnreachable(
   host: HostFacts,
   firewall: Firewall | undefined,
   { address, ports }: UnreachableNode,
+  isKernelPlane = false,
 ): MachineFault {
   const where = `${address} on TCP port ${ports.join(" or ")}`;
-  const problem = `other nodes cannot reach ${where}, so managers relay its traffic`;
+  const effect = isKernelPlane ? "" : ", so managers relay its traffic";
+  const problem = `other nodes cannot reach ${where}${effect}`;
+  const behindNat = isKernelPlane ? "the kernel plane needs a VPN" : "relaying is expected";
   const isOwn = firewall !== undefined && (firewall.kind !== "nftables" || firewall.chains.input);
   const remedy = isOwn
     ? suggestRules(host, firewall, allowPorts(firewall, ports))
-    : "Open these ports in the firewalls between the nodes. Behind NAT, relaying is expected.";
+    : `Open these ports in the firewalls between the nodes. Behind NAT, ${behindNat}.`;
   return createFault("ports", problem, remedy);
 }
 

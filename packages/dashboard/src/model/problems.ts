@@ -26,6 +26,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "volume-uncovered": "* is not backed up off site",
   "alert-undelivered": "An alert was not delivered",
   "node-down": "* is down",
+  "path-dead": "Tasks on * cannot reach another node",
   "node-degraded": "A part of * does not work",
   "disk-unmounted": "A disk of * is not mounted",
   "disk-full": "The disk of * is full",

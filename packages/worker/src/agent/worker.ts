@@ -9,24 +9,20 @@ import { must, unreachable } from "@skein/common/assert";
 import { type EffectHost, type EffectTiming, StateMachineDriver } from "@skein/common/host/driver";
 import type { TaskId } from "@skein/common/ids";
 import type { Disk } from "@skein/common/io/disk";
-import type {
-  Link,
-  LinkAcceptor,
-  LinkPath,
-  LinkReceiver,
-  Listener,
-} from "@skein/common/io/network";
+import type { LinkAcceptor, LinkPath, Listener } from "@skein/common/io/network";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
+import { EchoReceiver } from "../dataplane/echo-receiver.ts";
 import type {
   FramedReport,
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../dataplane/protocol.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
+import type { PathDirectory } from "../discovery/path-peers.ts";
 import type { AdoptedTask, EngineEvent, TaskEngine } from "../engine/engine.ts";
 import type { TaskWatchdog } from "../engine/guard/watchdog.ts";
 import type { VolumeDisk } from "../engine/volumes/disk.ts";
@@ -289,6 +285,10 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     if (!this.#gossip.onAgentMessage(message)) this.#deps.dataPlane.post(message);
   }
 
+  get pathDirectory(): PathDirectory {
+    return this.#gossip;
+  }
+
   /** What this node's gossip member knows: `GET /skein/v1/gossip`. */
   gossip(): object {
     return this.#gossip.status();
@@ -522,22 +522,5 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       default:
         return this.#driver.submit({ kind: "data-plane", message });
     }
-  }
-}
-
-/** Echoes every message, so a peer can check that this process is alive. */
-class EchoReceiver implements LinkReceiver {
-  #link: Link | undefined;
-
-  opened(link: Link): void {
-    this.#link = link;
-  }
-
-  message(bytes: Uint8Array): void {
-    this.#link?.send(bytes);
-  }
-
-  closed(): void {
-    this.#link = undefined;
   }
 }

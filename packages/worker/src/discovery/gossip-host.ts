@@ -47,6 +47,7 @@ import { GOSSIP_BOOT_KEY } from "./boot-key.ts";
 import { EndpointPublisher, type EndpointWrite, toFramedWrite } from "./endpoints.ts";
 import { type GossipCache, GossipCacheFile } from "./gossip-cache.ts";
 import { GossipLinks } from "./gossip-links.ts";
+import { listPathPeers, PATHS_KEY, type PathEndpoints, type PathPeer } from "./path-peers.ts";
 import { ServingTable } from "./serving-table.ts";
 import { TableRebuildThrottle } from "./table-throttle.ts";
 import { SignedTableVerifier } from "./table-verifier.ts";
@@ -70,6 +71,7 @@ export interface GossipHostDeps {
   readonly isSigned?: (table: SignedTable) => boolean;
   /** Receives the members table, by node id, whenever it changes or is read from disk. */
   readonly membersListed?: (members: ReadonlyMap<string, MemberInfo>, isCached: boolean) => void;
+  readonly gossipChanged?: () => void;
 }
 
 export interface GossipCallbacks {
@@ -202,6 +204,14 @@ export class GossipHost {
     this.#write(toFramedWrite(report));
   }
 
+  publishPaths(endpoints: PathEndpoints): void {
+    this.#write({ key: PATHS_KEY, value: JSON.stringify(endpoints) });
+  }
+
+  listPathPeers(): readonly PathPeer[] {
+    return listPathPeers(this.gossip);
+  }
+
   /** Announces a planned shutdown, so the other members need not detect it. */
   leave(): void {
     this.#driver.submit({ kind: "leave" });
@@ -248,6 +258,7 @@ export class GossipHost {
         if (effect.owners.some((owner) => STORE_NAMESPACES.includes(owner))) this.#cache.changed();
         if (effect.owners.includes(MEMBERS_NAMESPACE)) this.#membersChanged();
         this.#ends?.changed(effect.owners);
+        this.#deps.gossipChanged?.();
         return this.#throttle.changed();
       case "verdict":
         return this.#listener.declaredDead(effect.nodeId, effect.evidence);

@@ -74,6 +74,10 @@ export class WorkerRelay {
     this.#postPeriodically();
   }
 
+  get isUnreachable(): boolean {
+    return this.#client.isUnreachable;
+  }
+
   /** Tells `done` whether a manager can dial this node's ports now. */
   check(done: (isReachable: boolean) => void): void {
     if (this.#deps.config.local) done(true);

@@ -37,6 +37,7 @@ import { checkPromotion } from "./manager-check.ts";
 import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
 import { createOverlayAttachments, createStandaloneRuntime } from "./open-standalone.ts";
+import { PathWatcher } from "./path-watcher.ts";
 import { endRemovedManager } from "./removed-manager.ts";
 import type { RunningNode } from "./running-node.ts";
 import type { SocketHolder } from "./socket-holder.ts";
@@ -80,7 +81,8 @@ export async function assembleNode(
   const recording = openRecording(stateDir, "worker", log);
   const planes = openPlanes(context, stalls, host.fatal);
   const peers = connectPeers(context, network, planes.dataPlane, host.refuse);
-  const machine = watchHost(context, { runtime, planes }, host);
+  const paths = new PathWatcher(context, planes, peers);
+  const machine = watchHost(context, { runtime, planes, paths }, host);
   const overlays = createOverlayAttachments(context, planes.plane);
   const defaults = buildTaskDefaults(context, content.bundles.directory);
   const standalone = createStandaloneRuntime(
@@ -93,7 +95,7 @@ export async function assembleNode(
     cgroups: runtime.cgroups,
     namespaces: runtime.base.namespaces,
     dataPlane: planes.dataPlane,
-    network,
+    paths,
     reach: peers.reach,
     stalls,
     standalone,
@@ -114,20 +116,21 @@ export async function assembleNode(
   );
   const manager = followRole(context, api, host);
 
-  subscribe(context, { peers, machine, worker, api, manager });
+  subscribe(context, { peers, paths, machine, worker, api, manager });
 
   const closers = [watchUnnamedMounts(containers.deps, (mounts) => machine.setMounts(mounts))];
   const running = { runtime, content, planes, peers, machine, standalone, jobs, worker, api };
-  return { context, ...running, tunnel, manager, recording, closers, exits: host.exits };
+  return { context, ...running, paths, tunnel, manager, recording, closers, exits: host.exits };
 }
 
 function subscribe(
   { stateDir, log, events, status }: NodeContext,
-  parts: Parts<"peers" | "machine" | "worker" | "api" | "manager">,
+  parts: Parts<"peers" | "paths" | "machine" | "worker" | "api" | "manager">,
 ): void {
-  const { peers, machine, worker, api, manager } = parts;
+  const { peers, paths, machine, worker, api, manager } = parts;
   status.session = () => worker.info();
   events.on("described", () => worker.descriptionChanged());
+  events.on("gossiped", () => paths.gossipChanged());
   events.on("attachment", (message) => worker.postToDataPlane(message));
   events.on("identity", (identity, isNewCertificate) => {
     api.setIdentity(identity);
@@ -146,7 +149,7 @@ function subscribe(
 
 function watchHost(
   { stateDir, config, log, metrics, events }: NodeContext,
-  { runtime, planes }: Parts<"runtime" | "planes">,
+  { runtime, planes, paths }: Parts<"runtime" | "planes" | "paths">,
   { move, exits }: WorkerProcess,
 ): HostWatcher {
   const served = new DataPlaneFaults();
@@ -160,7 +163,11 @@ function watchHost(
     changed: () => events.emit("described"),
     moved: move,
     explain: (reason) => exits.explain(reason),
-    findFaults: () => [...disks.faults(), ...served.list(planes.plane?.lastError)],
+    findFaults: () => [
+      ...disks.faults(),
+      ...served.list(planes.plane?.lastError),
+      ...paths.faults(),
+    ],
   });
 }
 
@@ -239,6 +246,7 @@ function createWorker(
     ...parts.description,
     isSigned: (table) => renewer.isSigned(table, isDenied),
     membersListed: (members, isCached) => access.setMembers(members, isCached),
+    gossipChanged: () => events.emit("gossiped"),
     managersListed: (addresses) => machine.setManagers(addresses),
     trusted: (notice) => events.emit("trusted", notice),
     removed: () => endRemovedManager(context),
@@ -284,7 +292,7 @@ function createApi(
     volumeReporter: worker.volumeReporter,
     readStandby: parts.jobs.readStandby,
     machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),
-    checkMachine: () => diagnosis.check(gossip),
+    checkMachine: () => diagnosis.check(),
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
     checkPromotion: (leader) => checkPromotion(stateDir, config, leader),
     audit: (lines) => readAuditLog(stateDir, lines),

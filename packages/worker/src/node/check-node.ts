@@ -1,6 +1,7 @@
 /** What this node lacks: for its description, and in full for `skein doctor`. */
 import type { MachineCheckReport } from "@skein/common/api/machine-info";
 import type { MachineFault } from "@skein/common/model/machine-fault";
+import type { NodeConfig } from "@skein/common/model/node-config";
 import { checkSurroundings } from "@skein/common/system/preflight/check-machine";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { WorkerRelay } from "../discovery/worker-relay.ts";
@@ -9,10 +10,13 @@ import type { TaskNamespaces } from "../engine/mounts/namespaces.ts";
 import type { DataPlaneRunner } from "../planes/data-plane-runner.ts";
 import type { StallReporter } from "../watchdog/stall-reports.ts";
 import { describeSilentHelper } from "../watchdog/stall-reports.ts";
-import { checkPaths, describeRelayed, type PathCheckDeps } from "./check-paths.ts";
+import { describeRelayed } from "./check-paths.ts";
 import type { NodeStatus } from "./context.ts";
+import type { PathWatcher } from "./path-watcher.ts";
 
-interface Deps extends Omit<PathCheckDeps, "gossip"> {
+interface Deps {
+  readonly config: NodeConfig;
+  readonly paths: PathWatcher;
   readonly status: NodeStatus;
   readonly cgroups: Cgroups;
   readonly namespaces: TaskNamespaces;
@@ -45,8 +49,8 @@ export class NodeDiagnosis {
   }
 
   /** Runs every probe. Requests that arrive meanwhile share the run. */
-  check(gossip: () => object): Promise<MachineCheckReport> {
-    this.#report ??= this.#check(gossip).finally(() => {
+  check(): Promise<MachineCheckReport> {
+    this.#report ??= this.#check().finally(() => {
       this.#report = undefined;
     });
     return this.#report;
@@ -58,19 +62,18 @@ export class NodeDiagnosis {
     return !status.session().connected || new Promise((done) => reach.check(done));
   }
 
-  async #check(gossip: () => object): Promise<MachineCheckReport> {
-    const { config, network, namespaces, dataPlane, reach } = this.#deps;
-    const pathDeps = { config, network, gossip };
+  async #check(): Promise<MachineCheckReport> {
+    const { config, namespaces, dataPlane, reach } = this.#deps;
     const answer = dataPlane.check();
     const [pong, isReachable, paths] = await Promise.all([
       answer,
       // A manager's dial to a silent data plane would fail, and turn on the relay.
       answer.then((given) => given === undefined || this.#isReachable()),
-      checkPaths(pathDeps),
+      this.#deps.paths.checkAll(),
       namespaces.checks.recheck(),
     ]);
     // A black hole also fails the manager's dial, without any firewall.
-    const isFirewalled = !isReachable && paths.faults.length === 0;
+    const isFirewalled = !isReachable && !paths.faults.some(({ check }) => check === "mtu");
     const { address, controlPort, dataPort, plane } = config;
     const { faults, notes } = await checkSurroundings({
       isKernelPlane: plane === "kernel",
@@ -86,7 +89,10 @@ export class NodeDiagnosis {
         ...describeFreezer(this.#deps.cgroups.checkFreezer()),
         ...namespaces.checks.unchecked(),
         ...paths.notes,
-        ...describeRelayed(pathDeps, relayed),
+        ...describeRelayed(
+          [{ id: config.nodeId, name: config.name }, ...this.#deps.paths.peers()],
+          relayed,
+        ),
       ],
     };
   }

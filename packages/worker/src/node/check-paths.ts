@@ -1,71 +1,53 @@
-/** Checks the paths from this node to others for `skein doctor`: MTU black holes, and relays. */
-import type { MachineCheckReport } from "@skein/common/api/machine-info";
-import { nodeId } from "@skein/common/ids";
-import type { Link, Network } from "@skein/common/io/network";
+/** Checks the paths that tasks use to another node: its data port, and VXLAN where that is used. */
+import type { DialTarget, Network } from "@skein/common/io/network";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { toDialledAddress } from "@skein/common/model/port-map";
 import { createFault } from "@skein/common/preflight/host";
-import { isIpv4Address, parseNodeAddress } from "@skein/common/relay/node-address";
+import { parseNodeAddress, parseNodeHost } from "@skein/common/relay/node-address";
 import type { RelayedPeer } from "@skein/common/relay/relay-network";
-import {
-  findInterface,
-  isUdpBlackHole,
-  type OwnInterface,
-  probeTcpPath,
-} from "@skein/common/system/preflight/path-probe";
-import * as v from "valibot";
+import { type OwnInterface, probeTcpPath } from "@skein/common/system/preflight/path-probe";
+import { ECHO_QUERY } from "../dataplane/echo-receiver.ts";
+import type { PathPeer } from "../discovery/path-peers.ts";
+import type { WorkerRelay } from "../discovery/worker-relay.ts";
+import { TUNNEL_PORT } from "../planes/kernel/rules.ts";
+import { isMachineAddress } from "../planes/machine-addresses.ts";
+import { echo } from "./echo.ts";
+import type { TunnelPaths } from "./tunnel-paths.ts";
 
-/** `skein doctor` has each node check its paths to this many others, gossip neighbours first. */
-const PATH_PEERS_MAX = 16;
-/** The time for a link to open and return all messages. After it, single packets are tried. */
-const ECHO_MS = 3000;
-/** The first nearly fills one Ethernet frame, and the second fills several frames of any size. */
-const ECHO_BYTES = [1418, 32 * 1024];
-
-const gossipSchema = v.object({
-  members: v.array(
-    v.object({
-      id: v.string(),
-      name: v.string(),
-      address: v.string(),
-      state: v.string(),
-      linked: v.boolean(),
-    }),
-  ),
-});
-type Member = v.InferOutput<typeof gossipSchema>["members"][number];
+/** A message that nearly fills one Ethernet frame. */
+const FRAME_BYTES = 1418;
+const JUMBO_BYTES = 9000;
 
 export interface PathCheckDeps {
   readonly config: NodeConfig;
   /** Dials directly, never through a relay. */
   readonly network: Network;
-  /** The body of `GET /skein/v1/gossip`. */
-  readonly gossip: () => object;
+  readonly reach: WorkerRelay;
+  /** Only on the kernel plane. */
+  readonly tunnel: TunnelPaths | undefined;
+  readonly own?: OwnInterface | undefined;
 }
 
-export async function checkPaths(deps: PathCheckDeps): Promise<MachineCheckReport> {
-  const { config } = deps;
-  const peers = listMembers(deps)
-    .filter(({ id, address }) => id !== config.nodeId && address !== "")
-    .toSorted((a, b) => Number(b.linked) - Number(a.linked))
-    .slice(0, PATH_PEERS_MAX);
-  // The nodes of a local cluster share one machine.
-  if (config.local || peers.length === 0) return { faults: [], notes: [] };
-  const own = await findInterface(config.listenAddress ?? config.address);
-  const found = (await Promise.all(peers.map((peer) => checkPath(deps, peer, own)))).flat();
-  return {
-    faults: found.filter(({ check }) => check === "mtu"),
-    notes: found.filter(({ check }) => check !== "mtu"),
-  };
+export async function checkPath(
+  deps: PathCheckDeps,
+  peer: PathPeer,
+): Promise<readonly MachineFault[]> {
+  const found = await Promise.all([checkLink(deps, peer), checkTunnel(deps, peer)]);
+  return found.filter((fault) => fault !== undefined);
+}
+
+export function usesTunnel({ tunnel }: PathCheckDeps, peer: PathPeer): boolean {
+  const canAnswer = peer.isAlive && peer.endpoints !== undefined;
+  return tunnel !== undefined && canAnswer && !isMachineAddress(parseNodeHost(peer.address));
 }
 
 /** One note for each peer. */
 export function describeRelayed(
-  deps: PathCheckDeps,
+  peers: readonly Pick<PathPeer, "id" | "name">[],
   relayed: readonly RelayedPeer[],
 ): readonly MachineFault[] {
-  const names = new Map(listMembers(deps).map(({ id, name }) => [id, name]));
+  const names = new Map(peers.map(({ id, name }) => [id, name]));
   const relays = new Map(relayed.map((peer) => [peer.nodeId, names.get(peer.relay) ?? peer.relay]));
   return [...relays].map(([peer, relay]) =>
     createFault(
@@ -77,63 +59,88 @@ export function describeRelayed(
   );
 }
 
-function listMembers({ gossip }: PathCheckDeps): readonly Member[] {
-  return v.parse(gossipSchema, gossip()).members;
-}
+async function checkLink(deps: PathCheckDeps, peer: PathPeer): Promise<MachineFault | undefined> {
+  const { config, network, reach, own } = deps;
+  const target = toEchoTarget(peer);
+  const { address, via } = parseNodeAddress(target.address);
+  const sizes = [1, FRAME_BYTES, Math.min(own?.mtu ?? JUMBO_BYTES, JUMBO_BYTES)];
+  const first = await echo(via === undefined ? network : reach.network, target, sizes);
+  if (first === "passed" || first === "refused") return undefined;
 
-async function checkPath(
-  { config, network }: PathCheckDeps,
-  peer: Member,
-  own: OwnInterface | undefined,
-): Promise<readonly MachineFault[]> {
-  const { address, via } = parseNodeAddress(peer.address);
   const mapped = toDialledAddress(config, address);
-  const colon = mapped.lastIndexOf(":");
-  const host = mapped.slice(0, colon).replace(/^\[|\]$/g, "");
-  const target = { host, port: Number(mapped.slice(colon + 1)) };
+  const isBlocked = first === "blocked" && via === undefined;
   // The peer logs single packets as failed handshakes, so they are sent only after a failure.
-  if (!(await echoes(network, address, peer.id))) {
-    const path = await probeTcpPath(target);
-    if (path.kind === "black-hole") return [describeBlackHole(peer, own, path.passes)];
-    if (path.kind === "silent") {
-      return via === undefined && peer.state === "alive" ? [describeSilent(peer, mapped)] : [];
-    }
+  if (!isBlocked) {
+    const port = Number(mapped.split(":").at(-1));
+    const path = await probeTcpPath({ host: parseNodeHost(mapped), port });
+    if (path.kind === "black-hole") return describeBlackHole(peer, own, path.passes);
+    if (path.kind === "clear") return undefined;
   }
-  const usesVxlan = config.plane === "kernel" && own !== undefined && isIpv4Address(host);
-  return usesVxlan && (await isUdpBlackHole(target, own.mtu)) ? [describeBlackHole(peer, own)] : [];
+  if (!peer.isAlive) return undefined;
+  if (via !== undefined) return describeUnchecked(peer);
+
+  const isDead =
+    isBlocked &&
+    peer.endpoints !== undefined &&
+    (await echo(reach.network, { ...target, isSilent: true }, sizes)) !== "passed" &&
+    (await isResponding(deps, peer));
+  const remedy = "Check the network and the firewalls between them.";
+  return isDead
+    ? createFault(
+        "path",
+        `its tasks cannot reach ${peer.name}: TCP to ${mapped} is blocked`,
+        remedy,
+      )
+    : createFault(
+        "relay",
+        `it cannot reach ${peer.name} directly at ${mapped}`,
+        `${remedy} Managers relay their TCP traffic meanwhile.`,
+      );
 }
 
-function echoes(network: Network, address: string, peer: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const sizes = [...ECHO_BYTES];
-    let link: Link | undefined;
-    const next = (): void => {
-      const size = sizes.shift();
-      if (size === undefined) finish(true);
-      else link?.send(new Uint8Array(size));
-    };
-    const finish = (hasEchoed: boolean): void => {
-      clearTimeout(timer);
-      dial.cancel();
-      resolve(hasEchoed);
-    };
-    const timer = setTimeout(() => finish(false), ECHO_MS);
-    const opened = (open: Link): void => {
-      link = open;
-      next();
-    };
-    const dial = network.dial(
-      { address, path: "/ping", expect: nodeId(peer) },
-      { opened, message: next, closed: () => finish(false) },
-    );
-  });
+/** An earlier release echoes only at its control port. */
+function toEchoTarget({ id: expect, address, endpoints }: PathPeer): DialTarget {
+  if (endpoints === undefined) return { address, path: "/ping", expect };
+  const data = address.replace(/:\d+/, `:${endpoints.dataPort}`);
+  return { address: data, path: "/stream", query: ECHO_QUERY, expect };
+}
+
+async function isResponding({ reach }: PathCheckDeps, { id, address }: PathPeer): Promise<boolean> {
+  return (await echo(reach.network, { address, path: "/ping", expect: id })) === "passed";
+}
+
+async function checkTunnel(deps: PathCheckDeps, peer: PathPeer): Promise<MachineFault | undefined> {
+  if (!usesTunnel(deps, peer)) return undefined;
+  const result = await deps.tunnel?.check(peer, () => isResponding(deps, peer));
+  if (result === "passed") return undefined;
+  if (result === "unknown") return describeUnchecked(peer);
+  if (result === "only-small") return describeBlackHole(peer, deps.own);
+
+  const problem = `its tasks cannot reach those on ${peer.name}: no VXLAN packet passes, probably`;
+  const open = `Open UDP port ${TUNNEL_PORT} between the two machines, and for no others`;
+  const isPeerRelayed = parseNodeAddress(peer.address).via !== undefined;
+  if (!isPeerRelayed && !deps.reach.isUnreachable) {
+    const remedy = `${open}. If they share several networks, advertise addresses of the same one.`;
+    return createFault("path", `${problem} because a firewall drops UDP`, remedy);
+  }
+  return createFault(
+    "path",
+    `${problem} because ${isPeerRelayed ? peer.name : "this node"} is behind NAT or a firewall`,
+    `VXLAN is never relayed. ${open}. Across NAT, connect them with a VPN and give its ` +
+      "addresses as --advertise-addr, or create the cluster on the default plane.",
+  );
+}
+
+function describeUnchecked({ name }: PathPeer): MachineFault {
+  const problem = `its path to ${name} was not checked: one of them is starting or busy`;
+  return createFault("unchecked", problem, "Run the check again: skein doctor");
 }
 
 /** Without `passes`, only datagrams are affected, and the size that passes is unknown. */
-function describeBlackHole(peer: Member, own: OwnInterface | undefined, passes?: number) {
+function describeBlackHole(peer: PathPeer, own: OwnInterface | undefined, passes?: number) {
   const lost =
     passes === undefined
-      ? `UDP packets of ${own?.mtu} bytes to ${peer.name} vanish, which tasks send in VXLAN`
+      ? `small VXLAN packets reach ${peer.name}, but full-size ones vanish`
       : `packets of ${passes} bytes reach ${peer.name}, but larger ones vanish`;
   return createFault(
     "mtu",
@@ -141,13 +148,5 @@ function describeBlackHole(peer: Member, own: OwnInterface | undefined, passes?:
     'Raise the MTU of the path, or let ICMP "fragmentation needed" pass on it. ' +
       "Or lower the MTU on both machines for good, and reboot them. " +
       `To try it: sudo ip link set dev ${own?.name ?? "INTERFACE"} mtu ${passes ?? 1280}`,
-  );
-}
-
-function describeSilent(peer: Member, address: string): MachineFault {
-  return createFault(
-    "relay",
-    `it cannot reach ${peer.name} directly at ${address}`,
-    "Check the network and the firewalls between them. Managers relay their traffic meanwhile.",
   );
 }

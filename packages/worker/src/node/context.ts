@@ -26,6 +26,8 @@ export class WorkerStartError extends Error {
 interface NodeEvents {
   /** The node's description has changed. */
   described: [];
+  /** A member or a table in gossip has changed. */
+  gossiped: [];
   /** The node has a new certificate or new roots. */
   identity: [identity: NodeIdentity, isNewCertificate: boolean];
   /** The leader has sent its notice about roles, roots and removed nodes. */

@@ -62,6 +62,7 @@ import { openBackupSource, writeRestoredState } from "./from-backup.ts";
 import { INGRESS_FILE } from "./ingress-file.ts";
 import { checkAddressPool, chooseDefaultPool } from "./init-settings.ts";
 import { checkCandidate, describeWrongAddress } from "./manager-check.ts";
+import { PRIVATE_ADDRESSES_FILE } from "./tunnel-paths.ts";
 
 /** How long `swarm init` and `join` wait for the new node to be in touch with a leader. */
 const JOIN_CONNECT_TIMEOUT_MS = 15_000;
@@ -321,6 +322,7 @@ const CLUSTER_FILES = [
   RESTORE_FILE,
   "gossip.json",
   INGRESS_FILE,
+  PRIVATE_ADDRESSES_FILE,
   RECORDING_DIRECTORY,
   "tasks",
   "tasks.db",

@@ -21,6 +21,7 @@ import { startLogMaintenance } from "./log-jobs.ts";
 import { waitUntilConnected } from "./membership.ts";
 import type { Peers, Planes } from "./networking.ts";
 import type { WorkerApiListener } from "./node-api.ts";
+import type { PathWatcher } from "./path-watcher.ts";
 import { watchRemoval } from "./removed-manager.ts";
 import { removeStandaloneFiles } from "./standalone-engine.ts";
 import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
@@ -59,6 +60,7 @@ export interface RunningNode {
   readonly worker: Worker;
   readonly tunnel: LinkAcceptor;
   readonly machine: HostWatcher;
+  readonly paths: PathWatcher;
   readonly manager: NodeRoleReconciler;
   readonly api: WorkerApiListener;
   readonly exits: ExitWatch;
@@ -76,6 +78,8 @@ export async function startNode(
   closers.push(watchChecks(context, runtime.base.namespaces), startVolumeJobs(node));
   const managing = isMarkedRemoved(stateDir) ? undefined : manager.start(config);
   await startServing(node);
+  node.paths.start(worker.pathDirectory);
+  closers.push(() => node.paths.close());
   const failed = await managing;
   if (failed !== undefined && !status.isRemoved) throw new WorkerStartError(failed);
   const expiry = watchExpiry(context, peers.renewer, worker, machine);

@@ -42,6 +42,7 @@ import {
   summarizeQuorum,
 } from "./doctor-remote.ts";
 import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
+import { checkNodes } from "./machine-checks.ts";
 import { followsJoinedLeader } from "./status-text.ts";
 
 /** `doctor` reports a manager as frozen or stuck if it does not respond in this time. */
@@ -101,7 +102,18 @@ async function doctor(flags: DoctorFlags): Promise<void> {
     ...(best?.problems ?? []).filter((problem) => isNotYetReported(local, problem)),
   ]);
   const api = new ApiClient(local.managers.map((node) => toSocketPath(node.api)));
-  await printDiagnosis(api, flags, { quorum, problems, machines: await checkLocalMachine(local) });
+
+  // Without a quorum the nodes' states are outdated, and the command must not wait for dead ones.
+  const joined = (best?.nodes ?? []).filter(
+    ({ id, state }) =>
+      quorum.hasQuorum && state === "ready" && !local.file.nodes.some((node) => node.id === id),
+  );
+  const [own, others] = await Promise.all([checkLocalMachine(local), checkNodes(api, joined)]);
+  const machines = {
+    findings: [...own.findings, ...others.findings],
+    notes: [...own.notes, ...others.notes],
+  };
+  await printDiagnosis(api, flags, { quorum, problems, machines });
 }
 
 async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Promise<void> {

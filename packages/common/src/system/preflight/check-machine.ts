@@ -71,7 +71,7 @@ export async function checkSurroundings(options: SurroundingsOptions): Promise<M
   return {
     faults: present([dropped && explainTaskTraffic(host, firewall, dropped)]),
     notes: present([
-      unreachable && explainUnreachable(host, firewall, unreachable),
+      unreachable && explainUnreachable(host, firewall, unreachable, isKernelPlane),
       untriedPorts && firewall && explainFirewall(host, firewall, untriedPorts),
       isKernelPlane ? probeConntrack() : undefined,
       lowPorts,

@@ -2,7 +2,6 @@
  * Finds an MTU black hole on the path to another node: small packets pass, and larger ones vanish
  * without an ICMP error. A size counts as lost only if a small packet that was sent later arrived.
  */
-import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runProbe } from "./run-probe.ts";
@@ -16,11 +15,7 @@ const SMALL_PACKET_MS = 2000;
 const LARGE_PACKET_MS = 2000;
 /** The IPv4 header, and TCP's with timestamps. */
 const TCP_HEADER_BYTES = 52;
-const UDP_HEADER_BYTES = 28;
 const IPV6_EXTRA_BYTES = 20;
-/** Linux sends one ICMP error a second to an address. */
-const UDP_ROUND_MS = 1100;
-const UDP_ROUNDS = 3;
 
 export interface PathTarget {
   readonly host: string;
@@ -83,50 +78,6 @@ function buildInvalidRecord(bytes: number): Buffer {
   record.set([0x16, 3, 1, 0, 0, 0xff]);
   record.writeUInt16BE(bytes - 5, 3);
   return record;
-}
-
-/**
- * True if datagrams of `mtu` bytes vanish, both whole and in fragments, as VXLAN's then do. TCP may
- * still work, because routers often lower its segment size. No program listens on this UDP port,
- * so an ICMP error shows that a datagram has arrived. Without such errors the result is false.
- */
-export async function isUdpBlackHole(target: PathTarget, mtu: number): Promise<boolean> {
-  const full = mtu - UDP_HEADER_BYTES;
-  // The large ones go first, so that the rate limit of ICMP errors affects only the small one.
-  const senders = [full, full + SMALL_PACKET_BYTES, 1].map((bytes) => openSender(target, bytes));
-  const [whole, fragments, small] = senders;
-  const hasPassed = (): boolean => whole?.isAnswered() === true || fragments?.isAnswered() === true;
-  for (let round = 0; round < UDP_ROUNDS && !hasPassed(); round += 1) {
-    for (const sender of senders) await sender.send();
-    await within(UDP_ROUND_MS, Promise.race([whole?.answered, fragments?.answered]));
-  }
-  for (const sender of senders) sender.close();
-  return !hasPassed() && small?.isAnswered() === true;
-}
-
-function openSender({ host, port }: PathTarget, bytes: number) {
-  const socket = createSocket("udp4");
-  let isAnswered = false;
-  const answered = new Promise<void>((resolve) => {
-    socket.on("error", () => {
-      isAnswered = true;
-      resolve();
-    });
-  });
-  const connected = new Promise<unknown>((resolve) => socket.connect(port, host, () => resolve(0)));
-  return {
-    answered,
-    isAnswered: () => isAnswered,
-    async send(): Promise<void> {
-      await Promise.race([connected, answered]);
-      try {
-        socket.send(Buffer.alloc(bytes), (error) => error && socket.emit("error", error));
-      } catch (error) {
-        socket.emit("error", error);
-      }
-    },
-    close: () => void socket.close(),
-  };
 }
 
 export interface OwnInterface {

@@ -5,6 +5,7 @@ import {
   DISK_CHECK,
   IDENTITY_CHECK,
   PART_CHECK,
+  PATH_CHECKS,
   RECORDS_CHECK,
   STALL_CHECK,
 } from "@skein/common/model/machine-fault";
@@ -195,6 +196,7 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
       ...diskProblems(node, raft),
       ...faultProblems(node, DISK_CHECK, "disk-unmounted"),
       ...faultProblems(node, PART_CHECK, "node-degraded"),
+      ...PATH_CHECKS.flatMap((check) => faultProblems(node, check, "path-dead")),
       ...voteProblems(node, raft),
       ...linkProblems(node),
       ...faultProblems(node, RECORDS_CHECK, "record-unreadable"),

@@ -1,4 +1,5 @@
 /** Performs the data plane's effects with real sockets. Each data plane has one instance. */
+
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import type { Clock } from "@skein/common/io/clock";
@@ -13,6 +14,7 @@ import {
   type DataPlaneInput,
   type DataPlaneStats,
 } from "../dataplane.ts";
+import { ECHO_QUERY, EchoReceiver } from "../echo-receiver.ts";
 import type { PortProbe } from "../probe.ts";
 import type { MessageFromDataPlane, MessageToDataPlane } from "../protocol.ts";
 import { SERVICE_COUNTERS, type ServiceCounter, type ServiceTraffic } from "../service-counters.ts";
@@ -215,7 +217,9 @@ export class DataPlaneHost {
     const { config, network, post } = this.#options;
     const address = `${getListenHost(config)}:${config.dataPort}`;
     const accept: LinkAcceptor = (peer, query) =>
-      this.#extension.frames?.accept(peer, query) ?? this.#streams.accept(peer, query);
+      query.has(ECHO_QUERY)
+        ? new EchoReceiver()
+        : (this.#extension.frames?.accept(peer, query) ?? this.#streams.accept(peer, query));
     return network.listen(address, { "/stream": accept }, (error) => {
       if (error === undefined) post({ kind: "ready" });
       else post({ kind: "failed", error: `Cannot listen for streams on ${address}: ${error}` });

@@ -19,6 +19,12 @@ export const ENCRYPTED_DEVICE = "skein1";
 /** Matches both tunnel devices. */
 export const TUNNEL_PATTERN = "skein*";
 
+/** Where a node sends and receives probes of the tunnel, and the source that their receiver sees. */
+export const PROBE_ADDRESS = "169.254.64.255";
+export const PROBE_SOURCE = "169.254.63.255";
+/** A machine's firewall must already admit this port from the plane's interfaces. */
+export const PROBE_PORT = 53;
+
 /**
  * A pseudo-machine that stands for everything outside an inner network. Outbound datagrams are
  * tunnelled to it in frames, as to any other host.

@@ -48,6 +48,7 @@ describe("links of the kernel plane", () => {
     expect(mark).to.equal(0xc0_a8_4d_02);
     const added = planKernelNetworkObjects(NODE, [], ["192.168.77.2"]).slice(1);
     expect(added.map(({ add }) => add.replace(/ metric \d+$/, ""))).to.deep.equal([
+      "addr add 169.254.64.255/32 dev lo label lo:skselfno scope host",
       `rule add pref ${preference} iif skein0 table main`,
       `neigh replace 192.168.77.2 lladdr ${tunnelMac("192.168.77.2")} dev skein0 nud permanent`,
       "route replace default encap ip id 1 dst 192.168.77.2 ttl 64 via 192.168.77.2 dev skein0 " +

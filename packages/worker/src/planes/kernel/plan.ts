@@ -29,6 +29,7 @@ import {
   firewallMark,
   NODE_MAC,
   NODE_NEXT_HOP_IPV6,
+  PROBE_ADDRESS,
   routeMetric,
   rulePreference,
   TASK_MAC,
@@ -98,11 +99,20 @@ export interface TaskNetworkConfig {
   readonly draining: boolean;
 }
 
+/** The address that a host behind 1:1 NAT has in this node's private network. */
+export interface PrivateAddress {
+  readonly host: string;
+  readonly address: string;
+  /** The host's packets are sent there. Otherwise only probes are. */
+  readonly isUsed: boolean;
+}
+
 export interface NftRulesInput {
   readonly node: NodeNetworkConfig;
   readonly tasks: readonly TaskNetworkConfig[];
   /** Addresses of the cluster's other hosts. */
   readonly machines: readonly string[];
+  readonly privateAddresses?: readonly PrivateAddress[];
   readonly routes: readonly ServiceRoute[];
   /** The addresses on which published ports listen. Absent: the node's address. */
   readonly listenAddresses?: readonly string[];
@@ -118,26 +128,33 @@ export function listLocalNetworks(tasks: readonly TaskNetworkConfig[]): Readonly
   return new Set(tasks.flatMap(({ networks }) => networks.map(({ networkId }) => networkId)));
 }
 
-/**
- * `machines` are the addresses of the cluster's other hosts. `isEncrypted` is true if some
- * traffic to them must be encrypted (encryption.ts).
- */
+interface TunnelOptions extends Pick<NftRulesInput, "privateAddresses"> {
+  /** Some traffic must be encrypted (encryption.ts). */
+  readonly isEncrypted?: boolean;
+}
+
+/** `machines` are the addresses of the cluster's other hosts. */
 export function planKernelNetworkObjects(
   node: NodeNetworkConfig,
   tasks: readonly TaskNetworkConfig[],
   machines: readonly string[],
-  isEncrypted = false,
+  { isEncrypted = false, privateAddresses = [] }: TunnelOptions = {},
 ): readonly KernelObject[] {
   const families = tasks.some(hasIpv6) ? [IPV4, IPV6] : [IPV4];
   return [
     localAddress(node, node.gateway, "global"),
+    ...(node.isInner !== true && machines.length > 0
+      ? [localAddress(node, PROBE_ADDRESS, "host")]
+      : []),
     ...(node.isInner === true ? listTaskAliases(tasks) : []).map(([alias]) => {
       return localAddress(node, alias, "host");
     }),
     ...tasks.flatMap((task) => taskRoutes(node, task)),
     ...planIpv6Links(node, tasks),
     ...listTunnelDevices(machines, isEncrypted).flatMap((device) => {
-      return families.flatMap((family) => planTunnel(node, { device, family, machines }));
+      return families.flatMap((family) =>
+        planTunnel(node, { device, family, machines, privateAddresses }),
+      );
     }),
   ];
 }
@@ -153,12 +170,13 @@ const IPV6: Family = { option: "-6 ", neighbour: toIpv6NextHop };
 interface TunnelRoutes {
   readonly device: string;
   readonly family: Family;
+  readonly privateAddresses: readonly PrivateAddress[];
   readonly machines: readonly string[];
 }
 
 function planTunnel(
   node: NodeNetworkConfig,
-  { device, family, machines }: TunnelRoutes,
+  { device, family, machines, privateAddresses }: TunnelRoutes,
 ): readonly KernelObject[] {
   const preference = rulePreference(node.id);
   const metric = routeMetric(node.id);
@@ -166,23 +184,28 @@ function planTunnel(
   // Packets from a tunnel use the main table. Their firewall mark would route them back.
   const objects = [rule(option, `pref ${preference} iif ${device} table main`)];
   const isEncrypted = device === ENCRYPTED_DEVICE;
-  for (const host of machines) {
-    const mac = tunnelMac(host);
-    const mark = isEncrypted ? encryptedFirewallMark(host) : firewallMark(host);
-    // Frames to encrypt go to the local process that does so. The MAC names their destination.
-    const end = isEncrypted ? "127.0.0.1" : host;
-    const via = family.neighbour(host);
+  const byHost = new Map(privateAddresses.map((found) => [found.host, found]));
+  const addTable = (mark: number, via: string, end: string): void => {
     const encap = `encap ip id 1 dst ${end} ttl 64 via ${via} dev ${device} onlink`;
     objects.push(
-      neighbourEntry(via, mac, device),
       {
         kind: "route",
-        key: `${option}default table ${mark} ${device}`,
+        key: `${option}default table ${mark} ${device} ${end}`,
         add: `${option}route replace default ${encap} table ${mark} metric ${metric}`,
         remove: `${option}route del default table ${mark} metric ${metric}`,
       },
       rule(option, `pref ${preference + 1} fwmark ${mark} table ${mark}`),
     );
+  };
+
+  for (const host of machines) {
+    const via = family.neighbour(host);
+    const found = byHost.get(host);
+    objects.push(neighbourEntry(via, tunnelMac(host), device));
+    // Frames to encrypt go to the local process that does so. The MAC names their destination.
+    if (isEncrypted) addTable(encryptedFirewallMark(host), via, "127.0.0.1");
+    else addTable(firewallMark(host), via, found?.isUsed ? found.address : host);
+    if (found && !isEncrypted) addTable(firewallMark(found.address), via, found.address);
   }
   return objects;
 }

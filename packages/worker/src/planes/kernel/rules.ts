@@ -41,6 +41,9 @@ import {
   INTERFACE_PREFIX,
   interfacePrefix,
   nftTableName,
+  PROBE_ADDRESS,
+  PROBE_PORT,
+  PROBE_SOURCE,
   TUNNEL_DEVICE,
   TUNNEL_PATTERN,
   taskInterfaceName,
@@ -69,7 +72,8 @@ export const ENCRYPTED_PORT = 4788;
 export const FRAME_RELAY_PORT = 479;
 
 export function buildNftRules(input: NftRulesInput): string {
-  const { node, machines } = input;
+  const { node, machines, privateAddresses = [] } = input;
+  const admitted = [...machines, ...privateAddresses.map(({ address }) => address)];
   const table = `table ip ${nftTableName(node.id)}`;
   const tunnels = machines.length === 0 ? [] : [TUNNEL_GUARD, ENCRYPTED_GUARD];
   const guard = [GATEWAY_GUARD, ...tunnels].join("\n  ");
@@ -86,7 +90,8 @@ export function buildNftRules(input: NftRulesInput): string {
       ...listSubnets(input),
       ...listLinkLocal(input).map(({ address }) => address),
     ]),
-    ...formatNftSet("set machines", "type ipv4_addr", machines),
+    ...formatNftSet("set machines", "type ipv4_addr", admitted),
+    ...(node.isInner === true || machines.length === 0 ? [] : buildNftProbeRules(admitted)),
     ...formatNftSet(
       "set unrouted",
       "type ifname",
@@ -194,6 +199,31 @@ function buildNftHostSets(input: NftRulesInput): readonly string[] {
     ),
   ];
 }
+
+/**
+ * Sends a probe for a node's address through the tunnel (shell/tunnel-prober.ts). It gets another
+ * source, because Linux drops packets that come from an address of its own.
+ */
+function buildNftProbeRules(addresses: readonly string[]): readonly string[] {
+  const marks = addresses.map((address) => `${address} : ${firewallMark(address)}`);
+  return [...formatNftSet("map probed", "type ipv4_addr : mark", marks), PROBE_CHAINS];
+}
+
+const PROBE_CHAINS = `chain probe_route {
+  type route hook output priority mangle
+  ip saddr ${PROBE_ADDRESS} udp dport ${PROBE_PORT} meta mark set ip daddr map @probed accept
+  ip saddr ${PROBE_ADDRESS} drop
+}
+chain probe_from {
+  type nat hook postrouting priority 97
+  ip saddr ${PROBE_ADDRESS} snat to ${PROBE_SOURCE}
+}
+chain probe_to {
+  type nat hook prerouting priority -103
+  ip daddr ${PROBE_ADDRESS} drop
+  iifname "${TUNNEL_DEVICE}" ip saddr ${PROBE_SOURCE} ip daddr != @space \\
+    udp dport ${PROBE_PORT} dnat to ${PROBE_ADDRESS}
+}`;
 
 /** Linux accepts packets for an address of `lo` on any interface. */
 const GATEWAY_GUARD = "iifname != ANY iifname != lo ip daddr GATEWAY drop";

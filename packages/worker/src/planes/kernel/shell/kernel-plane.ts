@@ -41,6 +41,7 @@ import {
   listTunnelDevices,
   type NftRulesInput,
   type NodeNetworkConfig,
+  type PrivateAddress,
   planKernelNetworkObjects,
   type TaskNetworkConfig,
 } from "../plan.ts";
@@ -116,6 +117,7 @@ export class KernelPlane implements NetworkPlane {
   #publishAddresses: PublishAddresses | undefined;
   #ingress: IngressSettings | undefined;
   #hosts: readonly string[] = [];
+  #privateAddresses: readonly PrivateAddress[] = [];
   #mtu = 0;
   #lastError: string | undefined;
   #hasUsedIpv6 = false;
@@ -134,6 +136,11 @@ export class KernelPlane implements NetworkPlane {
    */
   readonly ready = new Promise<void>((resolve) => {
     this.#setReady = resolve;
+  });
+  #setTunnelMtu: (mtu: number) => void = () => undefined;
+  /** Resolves when the kernel first has a tunnel to another host. */
+  readonly tunnelMtu = new Promise<number>((resolve) => {
+    this.#setTunnelMtu = resolve;
   });
 
   constructor({ node, log, metrics, access }: KernelPlaneOptions) {
@@ -259,6 +266,11 @@ export class KernelPlane implements NetworkPlane {
     void this.#run();
   }
 
+  setPrivateAddresses(addresses: readonly PrivateAddress[]): Promise<void> {
+    this.#privateAddresses = addresses;
+    return this.#run();
+  }
+
   /** Rereads the kernel's state and repairs any differences. */
   audit(): Promise<void> {
     this.#links = undefined;
@@ -340,10 +352,15 @@ export class KernelPlane implements NetworkPlane {
       const host = { interfaces, nodes: this.#hosts };
       const listenAddresses = selectListenAddresses(this.#publishAddresses, node, host);
       const machines = this.#machines(interfaces);
+      const hosts = new Set(machines);
+      const privateAddresses = this.#privateAddresses.filter(
+        ({ host, address }) => hosts.has(host) && !hosts.has(address),
+      );
       await work({
         node,
         tasks,
         machines,
+        privateAddresses,
         routes,
         listenAddresses,
         ingress: this.#ingress,
@@ -384,7 +401,7 @@ export class KernelPlane implements NetworkPlane {
     this.#tunnels = tunnels;
     if (this.#taskOnly !== undefined) enableForwarding(this.#taskOnly);
     const known = this.#links ?? (await readKernelLinks(this.#tools, node));
-    const objects = planKernelNetworkObjects(node, tasks, machines, isEncrypted);
+    const objects = planKernelNetworkObjects(node, tasks, machines, { ...state, isEncrypted });
     const wanted = new Map(objects.map((object) => [`${object.kind} ${object.key}`, object]));
     const surplus = [...known].filter(([key]) => !wanted.has(key));
     const missing = [...wanted].filter(([key]) => !known.has(key));
@@ -397,6 +414,7 @@ export class KernelPlane implements NetworkPlane {
     }
     this.#links = new Map([...wanted].map(([key, { remove }]) => [key, remove]));
     this.#setReady();
+    if (tunnels.length > 0) this.#setTunnelMtu(mtu);
   }
 
   /** Addresses of the other nodes, except those on this host, which need no tunnel. */

@@ -98,7 +98,7 @@ function readRoutes(
     const [to = ""] = line.split(" ");
     const table = after("table") || "main";
     const remove = `${option}route del ${to} table ${table} metric ${metric}`;
-    links.set(`route ${option}${to} table ${table} ${after("dev")}`, remove);
+    links.set(`route ${option}${to} table ${table} ${after("dev")} ${after("dst")}`.trim(), remove);
   }
 }
 
