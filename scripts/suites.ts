@@ -376,6 +376,14 @@ const LONG: readonly Definition[] = [
     env: LONG_ENV,
   },
   {
+    name: "layouts: networks",
+    ...REAL,
+    mocha: ["test/hosts/layouts.test.ts"],
+    parts: ["on the loopback plane", "on the kernel plane"],
+    needs: ["root", "namespaces", "nftables"],
+    env: LONG_ENV,
+  },
+  {
     name: "power cuts",
     ...REAL,
     mocha: ["test/production/power-cut.test.ts"],

@@ -2,7 +2,7 @@
  * Builds a small `docker save` image from this machine's shell, a few tools, and their libraries.
  */
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { copyFileSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -126,7 +126,8 @@ function buildArchive(root: string, id = 0): Buffer {
 
 function addProgram(root: string, tool: string): void {
   const program = execFileSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).trim();
-  const loaded = execFileSync("ldd", [program], { encoding: "utf8" });
+  // `ldd` fails for a static program.
+  const loaded = spawnSync("ldd", [program], { encoding: "utf8" }).stdout;
   const libraries = [...loaded.matchAll(/(\/\S+) \(0x/g)].map(([, path = ""]) => path);
   copy(realpathSync(program), join(root, "bin", tool));
   for (const path of libraries) copy(realpathSync(path), join(root, path));
