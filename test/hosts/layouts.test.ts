@@ -142,6 +142,10 @@ class Cluster {
     return dead.map(({ object, problem, remedy }) => `${object}: ${problem}. ${remedy}`).join("\n");
   }
 
+  waitForDeadPath(): Promise<string> {
+    return until(DEADLINE_MS, "a dead path", async () => (await this.readDeadPaths()) || undefined);
+  }
+
   /** The sources that the host's tunnel admits. */
   async listAdmitted(at: number): Promise<readonly string[]> {
     const [set = ""] =
@@ -181,7 +185,7 @@ function testRefusal(cluster: Cluster, message: RegExp): void {
   it("refuses the last manager, and says why", async () => {
     const { code, text } = cluster.lastJoin;
     expect(code, text).to.equal(1);
-    expect(text).to.match(message);
+    expect(text, text).to.match(message);
     expect((await cluster.readStatus()).nodes).to.have.length(2);
   });
 }
@@ -191,10 +195,10 @@ function testJoin(cluster: Cluster, dead: RegExp | undefined): void {
     const { code, text } = cluster.lastJoin;
     expect(code, text).to.equal(0);
     if (dead)
-      expect(text)
+      expect(text, text)
         .to.match(dead)
         .and.not.match(/managers relay its|relaying is expected/);
-    else expect(text).to.not.match(/tasks cannot reach|MTU/);
+    else expect(text, text).to.not.match(/tasks cannot reach|MTU/);
   });
 
   it("runs the first exec on every node", async () => {
@@ -213,14 +217,14 @@ function testTraffic(cluster: Cluster): void {
       const report = await cluster.skein(1, "doctor");
       return !/its (path .*|machine) was not checked/.test(report) && report;
     });
-    expect(text).to.not.match(/tasks cannot reach|MTU/);
+    expect(text, text).to.not.match(/tasks cannot reach|MTU/);
   });
 }
 
 function testDeadPath(cluster: Cluster, message: RegExp): void {
   it("reports the path in the status, and stops no task", async () => {
-    const problem = await until(DEADLINE_MS, "the problem", () => cluster.readDeadPaths());
-    expect(problem)
+    const problem = await cluster.waitForDeadPath();
+    expect(problem, problem)
       .to.match(message)
       .and.match(/^node host-\d/);
     const { body } = await cluster.machine(1).request("GET /tasks");
@@ -285,8 +289,8 @@ function testRecovery(cluster: Cluster): void {
 function testLaterBlackHole(cluster: Cluster): void {
   it("notices by itself that the data port loses large packets", async () => {
     await cluster.hosts.addRule("path tcp dport 4789 meta length > 1400 drop");
-    const problem = await until(DEADLINE_MS, "the problem", () => cluster.readDeadPaths());
-    expect(problem).to.match(/MTU black hole: packets of 1400 bytes reach host-\d/);
+    const problem = await cluster.waitForDeadPath();
+    expect(problem, problem).to.match(/MTU black hole: packets of 1400 bytes reach host-\d/);
   });
 }
 

@@ -47,9 +47,9 @@ function atHome(at: number): Site {
 export const LAYOUTS = {
   flat: () => ({}),
   "one VPC": (at) => inCloud(at, "path ct status dnat meta l4proto udp drop"),
-  "two clouds": (at, isLast) => {
+  "two clouds": (at) => {
     const apart = ["iif", "oif"].map((end) => `path ${end} p${at} ct status & dnat == 0 drop`);
-    return inCloud(at, ...(isLast ? apart : []));
+    return inCloud(at, ...(at === 1 ? apart : []));
   },
   "home NAT": (at, isLast) => (isLast ? atHome(at) : {}),
   "UDP closed": () => ({ rules: ["path meta l4proto udp drop"] }),

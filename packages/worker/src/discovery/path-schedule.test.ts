@@ -53,7 +53,11 @@ describe("the schedule of path checks", () => {
 });
 
 describe("nodes that share a network", () => {
-  const route = (node: NodeId, network: string, ports: ServiceRoute["ports"] = []): ServiceRoute => {
+  const route = (
+    node: NodeId,
+    network: string,
+    ports: ServiceRoute["ports"] = [],
+  ): ServiceRoute => {
     const networks = [{ networkId: networkId(network), address: "" }];
     const backend = { taskId: taskId(node), nodeId: node, address: "", dataAddress: "", networks };
     return { serviceId: serviceId(node), name: node, ports, backends: [backend] };

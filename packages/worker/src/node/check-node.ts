@@ -65,11 +65,12 @@ export class NodeDiagnosis {
   async #check(): Promise<MachineCheckReport> {
     const { config, namespaces, dataPlane, reach } = this.#deps;
     const answer = dataPlane.check();
+    // A manager's dial to a silent data plane would fail, and turn on the relay.
+    const reachable = answer.then((given) => given === undefined || this.#isReachable());
     const [pong, isReachable, paths] = await Promise.all([
       answer,
-      // A manager's dial to a silent data plane would fail, and turn on the relay.
-      answer.then((given) => given === undefined || this.#isReachable()),
-      this.#deps.paths.checkAll(),
+      reachable,
+      this.#deps.paths.checkAll(reachable),
       namespaces.checks.recheck(),
     ]);
     // A black hole also fails the manager's dial, without any firewall.

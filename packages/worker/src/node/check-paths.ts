@@ -27,6 +27,8 @@ export interface PathCheckDeps {
   /** Only on the kernel plane. */
   readonly tunnel: TunnelPaths | undefined;
   readonly own?: OwnInterface | undefined;
+  /** A check of `reach` that is in progress. */
+  readonly reachable?: Promise<boolean>;
 }
 
 export async function checkPath(
@@ -38,8 +40,8 @@ export async function checkPath(
 }
 
 export function usesTunnel({ tunnel }: PathCheckDeps, peer: PathPeer): boolean {
-  const canAnswer = peer.isAlive && peer.endpoints !== undefined;
-  return tunnel !== undefined && canAnswer && !isMachineAddress(parseNodeHost(peer.address));
+  const mayAnswer = peer.isAlive && (peer.endpoints !== undefined || !peer.isKnown);
+  return tunnel !== undefined && mayAnswer && !isMachineAddress(parseNodeHost(peer.address));
 }
 
 /** One note for each peer. */
@@ -116,6 +118,7 @@ async function checkTunnel(deps: PathCheckDeps, peer: PathPeer): Promise<Machine
   if (result === "unknown") return describeUnchecked(peer);
   if (result === "only-small") return describeBlackHole(peer, deps.own);
 
+  await deps.reachable;
   const problem = `its tasks cannot reach those on ${peer.name}: no VXLAN packet passes, probably`;
   const open = `Open UDP port ${TUNNEL_PORT} between the two machines, and for no others`;
   const isPeerRelayed = parseNodeAddress(peer.address).via !== undefined;

@@ -78,14 +78,15 @@ export class PathWatcher {
     }, UPDATE_DELAY_MS).unref();
   }
 
-  async checkAll(): Promise<MachineCheckReport> {
+  async checkAll(reachable: Promise<boolean>): Promise<MachineCheckReport> {
     if (this.#deps.config.local) return { faults: [], notes: [] };
     await Promise.all([this.#readInterface(), pollUntil(() => this.#isReady(), READY_WAIT)]);
 
     const peers = this.peers()
       .toSorted((a, b) => Number(b.isLinked) - Number(a.isLinked))
       .slice(0, PATH_PEERS_MAX);
-    const found = (await Promise.all(peers.map((peer) => checkPath(this.#deps, peer)))).flat();
+    const deps = { ...this.#deps, reachable };
+    const found = (await Promise.all(peers.map((peer) => checkPath(deps, peer)))).flat();
     return {
       faults: found.filter(isPathFault),
       notes: found.filter((fault) => !isPathFault(fault)),

@@ -238,7 +238,7 @@ async function suggestKernelPlane(api: ApiClient): Promise<void> {
   printNotice(
     "The cluster uses the loopback plane. The kernel plane carries traffic between containers " +
       "several times faster, but only a new cluster can choose it. It does not encrypt, so it needs " +
-      "a private network or a VPN between all machines, with UDP port 4789 open and no NAT.",
+      "a private network or a VPN between all machines, with UDP port 4789 open in it.",
   );
   printNotice(
     "To start over with it, run: skein swarm leave --force && skein install -- --plane kernel",
