@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { makeImage } from "../support/image.ts";
@@ -253,7 +254,7 @@ function testLeaderLoss(cluster: Cluster, hasTraffic: boolean): void {
 }
 
 function testPrivateAddress(cluster: Cluster): void {
-  it("admits only the nodes' addresses, also after a restart without the peer's agent", async () => {
+  it("admits only the nodes' addresses, also after a restart without its peer", async () => {
     const expected = [toCloudAddress(1), toPublicAddress(1)];
     expect(await cluster.listAdmitted(1)).to.deep.equal([toCloudAddress(2)]);
     expect(await cluster.listAdmitted(2)).to.have.members(expected);
@@ -305,9 +306,9 @@ function testBusyNode(cluster: Cluster): void {
         state.isChecking = false;
       });
     while (state.isChecking) {
-      process.kill(pid, "SIGSTOP");
+      killProcess(pid, "SIGSTOP");
       await sleep(2800);
-      process.kill(pid, "SIGCONT");
+      killProcess(pid, "SIGCONT");
       await sleep(100);
     }
     expect((await report).text).to.not.match(/tasks cannot reach|MTU/);

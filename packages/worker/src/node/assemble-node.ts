@@ -272,7 +272,6 @@ function createApi(
 ) {
   const { stateDir, config, identity, clock, log, metrics } = context;
   const { runtime, content, planes, worker, standalone, diagnosis, recording, defaults } = parts;
-  const gossip = () => worker.gossip();
   const metricsText = async (): Promise<string> => {
     worker.report();
     return mergeMetricsTexts([metrics.text(), await planes.dataPlane.metrics()]);
@@ -296,7 +295,7 @@ function createApi(
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
     checkPromotion: (leader) => checkPromotion(stateDir, config, leader),
     audit: (lines) => readAuditLog(stateDir, lines),
-    gossip,
+    gossip: () => worker.gossip(),
     metricsText,
     bug,
   });

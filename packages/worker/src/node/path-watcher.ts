@@ -71,8 +71,8 @@ export class PathWatcher {
   gossipChanged(): void {
     const { tunnel } = this.#deps;
     this.#sharing = undefined;
-    if (tunnel === undefined) return;
-    this.#update ??= setTimeout(() => {
+    if (tunnel === undefined || this.#update !== undefined) return;
+    this.#update = setTimeout(() => {
       this.#update = undefined;
       if (!tunnel.update(this.peers())) this.gossipChanged();
     }, UPDATE_DELAY_MS).unref();

@@ -237,8 +237,8 @@ async function suggestKernelPlane(api: ApiClient): Promise<void> {
   if (!Array.isArray(rows) || !rows.some((row) => String(row) === "Plane,loopback")) return;
   printNotice(
     "The cluster uses the loopback plane. The kernel plane carries traffic between containers " +
-      "several times faster, but only a new cluster can choose it. It does not encrypt, so it needs " +
-      "a private network or a VPN between all machines, with UDP port 4789 open in it.",
+      "several times faster, but only a new cluster can choose it. It does not encrypt, so " +
+      "it needs a private network or a VPN between all machines, with UDP port 4789 open in it.",
   );
   printNotice(
     "To start over with it, run: skein swarm leave --force && skein install -- --plane kernel",

@@ -19,7 +19,7 @@ export const ENCRYPTED_DEVICE = "skein1";
 /** Matches both tunnel devices. */
 export const TUNNEL_PATTERN = "skein*";
 
-/** Where a node sends and receives probes of the tunnel, and the source that their receiver sees. */
+/** Where a node sends and receives probes of the tunnel, and the source that its peers see. */
 export const PROBE_ADDRESS = "169.254.64.255";
 export const PROBE_SOURCE = "169.254.63.255";
 /** A machine's firewall must already admit this port from the plane's interfaces. */
