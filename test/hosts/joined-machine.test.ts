@@ -2,6 +2,7 @@
  * A laptop's cluster after a machine has joined it: services, the demo, the experiments and the
  * advice. The gate has a joined worker and one experiment.
  */
+import { execFileSync } from "node:child_process";
 import type { Experiment } from "@skein/dashboard/experiment";
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
 import { expect } from "chai";
@@ -148,6 +149,22 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
 
     it("shows pi the laptop's network address", async () => {
       await expectNoLoopbackOnPi(new RegExp(FIRST_ADDRESS));
+    });
+
+    it("has pi check its paths for the laptop's doctor", async () => {
+      const nft = (rules: string) =>
+        execFileSync("nsenter", [`--net=${pi.reader.host.networkNamespace}`, "nft", rules]);
+      // Only new connections lose their large packets, so pi stays ready.
+      nft(`add table hole
+        add chain hole out { type filter hook output priority 0; }
+        add rule hole out oifname eth0 tcp flags == syn ct mark set 1
+        add rule hole out ct mark 1 meta length > 1400 drop`);
+      try {
+        // Unlike a problem of the status, a finding has its check.
+        await waitFor(laptop, "skein doctor --json", /"node pi",\s*"check": ?"mtu"/);
+      } finally {
+        nft("delete table hole");
+      }
     });
 
     it("shows pi's gossip on both machines, and calls no node silent", async () => {
