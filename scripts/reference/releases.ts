@@ -118,7 +118,16 @@ export const RELEASES: readonly Release[] = [
       "the balancing policy `prefer-local`",
     ],
   },
-  { version: "0.15.0", formats: { COMMAND_VERSION: 16 }, features: ["Trials of new versions"] },
+  {
+    version: "0.15.0",
+    formats: { COMMAND_VERSION: 16 },
+    features: [
+      "Trials of new versions",
+      "the outcomes of revisions, and the return of a failed release",
+      "monitor periods that count from the entry into rotation",
+      "reports of data that an ended task left behind",
+    ],
+  },
 ];
 
 /** The formats of the last of these releases. */

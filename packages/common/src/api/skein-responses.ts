@@ -1,7 +1,8 @@
 /** Responses of the routes under `/skein/v1`. Status, gossip and live have files of their own. */
-import { releaseFailureSchema } from "../model/stack.ts";
+
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
+import { releaseFailureSchema } from "../model/stack.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
 import { rolloutSchema, specDigestsSchema } from "./rollout.ts";

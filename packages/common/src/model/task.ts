@@ -151,6 +151,10 @@ export const OOM_KILLED_SUFFIX = "killed for lack of memory";
 /** The error suffix of a task that ran when its machine lost power or crashed. */
 export const MACHINE_LOST_SUFFIX = "its machine went off";
 
+export function isLostWithMachine({ machineLost, error = "" }: TaskStatus): boolean {
+  return machineLost ?? error.endsWith(MACHINE_LOST_SUFFIX);
+}
+
 /** The error prefix of a task whose container could not start, as in Swarm. */
 export const START_FAILED_PREFIX = "starting container failed: ";
 

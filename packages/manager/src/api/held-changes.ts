@@ -7,8 +7,8 @@ import { taskName } from "@skein/common/model/task";
 import { listUnmetDependencies } from "../leader/orchestrator/dependencies.ts";
 import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
-import type { ClusterView } from "../store/view.ts";
 import { listEndedProtections } from "../leader/releases/protections.ts";
+import type { ClusterView } from "../store/view.ts";
 import type { ServiceWrite } from "./services.ts";
 import { isReleaseJob } from "./stack/plan-release.ts";
 

@@ -9,12 +9,12 @@ import {
 import type { ServiceSpec } from "@skein/common/model/service";
 import { acceptsLoss, listReportedMounts } from "../backups/mount-list.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
+import { listEndedProtections } from "../leader/releases/protections.ts";
 import { listJoinedMachineWarnings } from "../leader/scheduler/joined-machines.ts";
 import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
 import { findOpenPaths } from "./engine/password-rules.ts";
-import { listEndedProtections } from "../leader/releases/protections.ts";
 import { countReplicas, listSharingWarnings } from "./volumes/warnings.ts";
 
 export interface SpecReplacement {

@@ -4,7 +4,6 @@
  * view is skipped when it is applied.
  */
 
-import { superviseReleases } from "./releases/controller.ts";
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
@@ -24,6 +23,7 @@ import { retireReplacedTasks } from "./orchestrator/retire.ts";
 import { finishRootRotation } from "./orchestrator/rotate-root.ts";
 import { replaceRestoredNodes } from "./orchestrator/successors.ts";
 import { superviseUpdates } from "./orchestrator/update.ts";
+import { superviseReleases } from "./releases/controller.ts";
 import { scheduleTasks } from "./scheduler/schedule.ts";
 import { claimVolumes } from "./volumes/claim-volumes.ts";
 import { reconcileVolumeSets } from "./volumes/sets/controller.ts";

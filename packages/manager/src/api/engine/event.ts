@@ -12,12 +12,12 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
+import { listEndedProtections } from "../../leader/releases/protections.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
 import { taskToContainer } from "../tasks.ts";
 import { listSetEvents } from "../volumes/set-status/events.ts";
-import { listEndedProtections } from "../../leader/releases/protections.ts";
 import { changeToTaskEvent, type EventNameLookup } from "./task-event.ts";
 
 /** Returns the events of one change in order: Docker's, and for a task also our own task event. */

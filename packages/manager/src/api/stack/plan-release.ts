@@ -6,13 +6,11 @@
  * Invariants:
  *   K4. Returning to a revision that was live holds no update, and runs no job that others need.
  */
-import { isSingleton } from "@skein/common/model/singleton";
-import { sharesPortOrVolume } from "../../leader/releases/changes.ts";
-import { buildHoldStep } from "../../leader/releases/plan-return.ts";
-import { findRetry } from "./plan-outcome.ts";
+
 import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
+import { isSingleton } from "@skein/common/model/singleton";
 import {
   COMPLETED_CONDITION,
   listReleaseConditions,
@@ -21,11 +19,14 @@ import {
 } from "../../leader/orchestrator/dependencies.ts";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
 import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts";
+import { sharesPortOrVolume } from "../../leader/releases/changes.ts";
+import { buildHoldStep } from "../../leader/releases/plan-return.ts";
 import { explainDependencyWait } from "../../leader/scheduler/dependencies.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import { hasHeldChanges } from "../../store/held-changes.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { findRetry } from "./plan-outcome.ts";
 import { findStack, type StackRequest, type StackStep } from "./types.ts";
 
 /** A service of the file, with the command that would write it at once. */

@@ -1,7 +1,5 @@
 /** Plans a stack's services: creates, updates and removes them to match the Compose file. */
 
-import { findRetry, listReturningServices } from "./plan-outcome.ts";
-import { nextForceUpdate } from "@skein/common/api/force-update";
 import {
   type ApiError,
   apiError,
@@ -9,6 +7,7 @@ import {
   type Checked,
   unimplemented,
 } from "@skein/common/api/api-error";
+import { nextForceUpdate } from "@skein/common/api/force-update";
 import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
@@ -34,6 +33,7 @@ import { listChangeReasons } from "./change-reasons.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import { adviseOnMovedTag } from "./plan-images.ts";
 import type { StackNetworkPlan } from "./plan-networks.ts";
+import { findRetry, listReturningServices } from "./plan-outcome.ts";
 import { allowPathBundles } from "./plan-paths.ts";
 import {
   type KeptProtection,

@@ -3,7 +3,7 @@ import type { ClusterProblem } from "@skein/common/api/status-response";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
-import { MACHINE_LOST_SUFFIX, type Task, taskName } from "@skein/common/model/task";
+import { isLostWithMachine, type Task, taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
@@ -50,7 +50,7 @@ function findSlowCrashLoop(
   for (const task of listNotableTasks(view, service)) {
     const { status, stateSince, runningSince = stateSince, slot } = task;
     if (status.state !== "failed" || task.taskIndex !== taskIndex) continue;
-    if (status.machineLost ?? status.error?.endsWith(MACHINE_LOST_SUFFIX)) continue;
+    if (isLostWithMachine(status)) continue;
     if (stateSince - runningSince < RESTART_STABLE_MS) continue;
     if (now - stateSince > SLOW_LOOP_WINDOW_MINUTES * 60_000) continue;
     bySlot.set(slot, [...(bySlot.get(slot) ?? []), task]);

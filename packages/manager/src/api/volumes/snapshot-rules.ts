@@ -1,10 +1,11 @@
 /** Validates a service's snapshot labels, and says what its snapshots will not cover. */
-import { listCapturedSources } from "../../store/volumes/mounts.ts";
+
 import { hasFeature } from "@skein/common/model/features";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { listUncapturedMounts } from "../../backups/mount-list.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { listCapturedSources } from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
 
 /** The error completes "Cannot create service NAME: ". */

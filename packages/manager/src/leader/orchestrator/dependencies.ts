@@ -9,8 +9,9 @@
  *       and not a service whose own change is still held.
  *   D2. A dependency that is rolled back while a change waits for it does not release the change.
  */
-import { mayReturn, STACK_LABEL } from "@skein/common/model/stack";
+
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
+import { mayReturn, STACK_LABEL } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";

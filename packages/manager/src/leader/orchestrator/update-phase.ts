@@ -10,7 +10,7 @@ import { hasFeature } from "@skein/common/model/features";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import {
   hasWarningCode,
-  MACHINE_LOST_SUFFIX,
+  isLostWithMachine,
   type Task,
   type TaskStatus,
 } from "@skein/common/model/task";
@@ -131,8 +131,8 @@ function findFailure(
 
 /** True if the task ended by its own fault. */
 export function hasFailed(task: Task): boolean {
-  const { state, error } = task.status;
-  if (!hasExitedOnItsOwn(state) || error?.endsWith(MACHINE_LOST_SUFFIX)) return false;
+  const { state } = task.status;
+  if (!hasExitedOnItsOwn(state) || isLostWithMachine(task.status)) return false;
   return state !== "complete" || getRestartCondition(task) === "any";
 }
 

@@ -1,9 +1,10 @@
 /** Tells a release's change to a service from the changes that users made by hand. */
-import { isSingleton } from "@skein/common/model/singleton";
+
 import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import { isWritableBind } from "@skein/common/model/mount";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
+import { isSingleton } from "@skein/common/model/singleton";
 import { type ReleaseChange, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";

@@ -9,7 +9,6 @@ import { formatAddressedPort, listOpenedPorts } from "@skein/common/model/port-a
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
-import { isOptedOut } from "../volumes/sets/coverage.ts";
 import { listServiceBinds } from "../../store/volumes/binds.ts";
 import {
   hasNamedVolume,
@@ -17,6 +16,7 @@ import {
   listWritableSources,
 } from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
+import { isOptedOut } from "../volumes/sets/coverage.ts";
 
 /** Returns what no longer holds, if anything. */
 type FindEnd = (

@@ -1,7 +1,5 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
-import type { CommandOf } from "../command.ts";
-import { listWrittenSpecs } from "../command-version.ts";
-import type { ClusterView } from "../view.ts";
+
 import { FEATURES } from "@skein/common/model/features";
 import {
   findRollbackTarget,
@@ -11,10 +9,13 @@ import {
   type StackRevision,
 } from "@skein/common/model/stack";
 import { listBundleUsers } from "../bundle-uses.ts";
+import type { CommandOf } from "../command.ts";
+import { listWrittenSpecs } from "../command-version.ts";
 import type { CommandHandler, StoreDraft } from "../draft.ts";
 import { objectNameTaken, objectNotFound, versionConflict } from "../errors.ts";
 import { hasHeldChanges } from "../held-changes.ts";
 import { STACK_REVISIONS_MAX } from "../limits.ts";
+import type { ClusterView } from "../view.ts";
 
 export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) => {
   const { stackId, name, version, revision } = command;
