@@ -97,8 +97,8 @@ export const DISPATCHER_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${DISPATCHER}/routes.ts`,
-        from: "if (isOnReadyNode(view, task)) return role;",
-        to: "if (view !== undefined) return role;",
+        from: "if (isOnReadyNode(view, task))",
+        to: "if (view !== undefined)",
       },
     ],
     why: "connections go to a machine that is gone",

@@ -24,7 +24,7 @@ export const TRIAL_POLL_MS = 500;
 /** Evidence that fails nothing is stored only this often in a trial, to show its progress. */
 const REPORTS_MAX = 20;
 
-type Counters = Pick<TaskTraffic, "task" | "answered" | "failed" | "stalled">;
+type Counters = Partial<TaskTraffic> & Pick<TaskTraffic, "task">;
 /** By task id. */
 type Tallies = Map<string, RequestTally>;
 
@@ -53,7 +53,7 @@ export class TrialCounter {
     now: StoreTime,
     nodes: ReadonlyMap<string, readonly Counters[]>,
   ): readonly Command[] {
-    const { finished, stalled } = this.#readChanges(nodes);
+    const { finished, stalled, responses } = this.#readChanges(nodes);
     const commands: Command[] = [];
     for (const service of view.services.list().filter(needsEvidence)) {
       const { since, durationMs, evidence: stored = NO_EVIDENCE } = service.trial;
@@ -63,7 +63,7 @@ export class TrialCounter {
       this.#services.set(service.id, counted);
 
       // A stalled request may still be answered, so it counts only while it waits.
-      counted.finished = addEvidence(view, service, counted.finished, finished);
+      counted.finished = addEvidence(view, service, counted.finished, finished, responses);
       const all = addEvidence(view, service, counted.finished, stalled);
       if (all.new.requests === 0) counted.headStart = counted.finished.old;
       const evidence = { ...all, old: withoutHeadStart(all.old, counted.headStart) };
@@ -78,9 +78,10 @@ export class TrialCounter {
 
   #readChanges(
     nodes: ReadonlyMap<string, readonly Counters[]>,
-  ): Record<"finished" | "stalled", Tallies> {
+  ): Record<"finished" | "stalled" | "responses", Tallies> {
     const finished: Tallies = new Map();
     const stalled: Tallies = new Map();
+    const responses: Tallies = new Map();
     for (const [node, rows] of nodes) {
       const last = this.#last.get(node);
       this.#last.set(node, new Map(rows.map((row) => [row.task, row])));
@@ -88,13 +89,19 @@ export class TrialCounter {
 
       for (const row of rows) {
         // Counters start again when a worker restarts.
-        const grown = (key: "answered" | "failed"): number =>
+        const grown = (key: "answered" | "failed" | "requests" | "errors"): number =>
           Math.max(0, (row[key] ?? 0) - (last.get(row.task)?.[key] ?? 0));
         addTo(finished, row.task, grown("answered"), grown("failed"));
+        addTo(
+          responses,
+          row.task,
+          Math.max(0, grown("requests") - grown("errors")),
+          grown("errors"),
+        );
         addTo(stalled, row.task, 0, row.stalled ?? 0);
       }
     }
-    return { finished, stalled };
+    return { finished, stalled, responses };
   }
 }
 
@@ -109,12 +116,16 @@ function addTo(tallies: Tallies, task: string, answered: number, failures: numbe
   tallies.set(task, addTallies(tallies.get(task) ?? NO_EVIDENCE.new, tally));
 }
 
-/** The versions are compared only over the time in which both serve. */
+/**
+ * The versions are compared only over the time in which both serve. Otherwise the plain count of
+ * `responses` is reported, which includes a client's retries.
+ */
 function addEvidence(
   view: ClusterView,
   service: Service,
   before: TrialEvidence,
   tallies: Tallies,
+  responses = tallies,
 ): TrialEvidence {
   // Blue-green gives the traffic to one version only.
   const hasTraffic = ({ taskIndex }: Task): boolean =>
@@ -125,10 +136,10 @@ function addEvidence(
     .filter((task) => isTaskLive(view, task) && hasTraffic(task));
   const next = serving.filter((task) => isOnTrial(service, task));
   const old = serving.filter((task) => !isOnTrial(service, task));
-  const add = (tally: RequestTally, tasks: readonly Task[]): RequestTally =>
-    tasks.flatMap(({ id }) => tallies.get(id) ?? []).reduce(addTallies, tally);
+  const add = (tally: RequestTally, tasks: readonly Task[], from = tallies): RequestTally =>
+    tasks.flatMap(({ id }) => from.get(id) ?? []).reduce(addTallies, tally);
 
   if (next.length === 0) return before;
-  if (old.length === 0) return { ...before, alone: add(before.alone, next) };
+  if (old.length === 0) return { ...before, alone: add(before.alone, next, responses) };
   return { ...before, new: add(before.new, next), old: add(before.old, old) };
 }

@@ -66,7 +66,8 @@ class Web extends SmallCluster {
   failRequests(): this {
     const rows = this.tasks("web").map(({ id, spec }) => ({
       task: id,
-      [spec.forceUpdate ? "failed" : "answered"]: 10,
+      requests: 10,
+      ...(spec.forceUpdate ? { failed: 10, errors: 10 } : { answered: 10 }),
     }));
     const counter = new TrialCounter();
     counter.count(this.view, this.now, new Map([["w1", []]]));
