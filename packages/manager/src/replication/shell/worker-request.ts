@@ -18,7 +18,9 @@ const LEAVE_TIMEOUT_MS = 2000;
  * client can continue, or after `LEAVE_TIMEOUT_MS`. Resolves to false if there is no parent to ask.
  */
 export function requestFromWorker(kind: "leave" | "restart"): Promise<boolean> {
-  if (process.send === undefined) return Promise.resolve(false);
+  // A worker that adopted this manager has no channel to it. It only restarts it after an exit.
+  const isAdopted = !process.connected;
+  if (process.send === undefined || (isAdopted && kind === "leave")) return Promise.resolve(false);
   return new Promise((resolve) => {
     const done = (): void => {
       clearTimeout(timer);
