@@ -63,8 +63,11 @@ export class TrialCounter {
       this.#services.set(service.id, counted);
 
       // A stalled request may still be answered, so it counts only while it waits.
-      counted.finished = addEvidence(view, service, counted.finished, finished, responses);
-      const all = addEvidence(view, service, counted.finished, stalled);
+      counted.finished = addEvidence(view, service, counted.finished, {
+        tallies: finished,
+        responses,
+      });
+      const all = addEvidence(view, service, counted.finished, { tallies: stalled });
       if (all.new.requests === 0) counted.headStart = counted.finished.old;
       const evidence = { ...all, old: withoutHeadStart(all.old, counted.headStart) };
 
@@ -124,8 +127,7 @@ function addEvidence(
   view: ClusterView,
   service: Service,
   before: TrialEvidence,
-  tallies: Tallies,
-  responses = tallies,
+  { tallies, responses = tallies }: { readonly tallies: Tallies; readonly responses?: Tallies },
 ): TrialEvidence {
   // Blue-green gives the traffic to one version only.
   const hasTraffic = ({ taskIndex }: Task): boolean =>
