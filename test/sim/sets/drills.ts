@@ -133,6 +133,8 @@ function bringBack(sim: SetWorld): void {
   const content = must(readRetiredCopy(disk, copy), "the copy");
   let operationId: string | undefined;
   waitFor(sim, `the return of ${copy.id}`, () => {
+    // A promotion that reunites a task's volumes on one node merges their sets.
+    if (operationId && !sim.history.view.volumeSets.get(set.id)) return undefined;
     const { operation, lastOperation } = reread(sim, set);
     if (operationId && lastOperation?.id === operationId) return lastOperation.error;
     if (operation) return operation.phase === "starting" ? undefined : `it is ${operation.phase}`;
