@@ -78,7 +78,8 @@ describe("a release in production", function () {
       const { output, lost } = await deployWithVisitors(2, release);
       expect(output, output).to.match(/exit 1\n$/);
       expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(release).lostMax);
-      await expectVersion(1);
+      // While a failed task waits for its open requests, its slot's name still leads to it.
+      await poll("version 1", () => expectVersion(1).then(() => true));
     });
   }
 

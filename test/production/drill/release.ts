@@ -27,7 +27,7 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
   const compose = readBlocks("Deploy", "yaml")
     .join("")
     .replace(
-      /labels: \{ skein\.snapshot\..*/,
+      /labels: \{.* skein\.snapshot\..*/,
       `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`,
     );
   writeFiles(site.app, {
