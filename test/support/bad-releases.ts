@@ -36,7 +36,7 @@ export const BAD_RELEASES: Readonly<Record<string, Release>> = {
   "has a migration that fails": { migrate: { crashesAfterMs: 50 } },
 };
 
-/** A release that fails only some requests needs more of them to be told from bad luck. */
+/** A release that fails only some requests needs more of them to rule out chance. */
 export function getLoad({ web }: Release): { readonly pauseMs: number; readonly lostMax: number } {
   return web?.percent === undefined ? { pauseMs: 250, lostMax: 10 } : { pauseMs: 50, lostMax: 20 };
 }
