@@ -123,6 +123,11 @@ const rows: readonly Row[] = [
   },
   { name: "a long function", text: longFunction(61), rules: ["function-length"] },
   { name: "a function at the limit", text: longFunction(60), rules: [] },
+  {
+    name: "blank lines and comments beyond the limit",
+    text: longFunction(60).replace("\n", "\n\n  // a\n  /*\n   * b\n   */\n"),
+    rules: [],
+  },
   { name: "a long file", text: "export {};\n".repeat(600), rules: ["file-length"] },
   { name: "it.only", path: TEST, text: "it.only('a', () => {});", rules: ["only"] },
   { name: "process.kill", path: TEST, text: "process.kill(pid);", rules: ["kill"] },

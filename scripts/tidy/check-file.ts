@@ -137,11 +137,14 @@ function checkFunction({ add, source, zone }: Context, node: ts.Node): void {
     add(node, "parameters", `${node.parameters.length}, at most ${PARAMETERS_MAX}: use an object`);
   }
   if (zone === "test" && isTestCallback(node)) return;
-  const first = source.getLineAndCharacterOfPosition(node.getStart(source)).line;
-  const last = source.getLineAndCharacterOfPosition(node.getEnd()).line;
-  const lines = last - first + 1;
+  const lines = countCodeLines(node.getText(source));
   if (lines <= FUNCTION_LINES_MAX) return;
   add(node, "function-length", `${lines} lines, at most ${FUNCTION_LINES_MAX}: split it`);
+}
+
+/** Blank lines and comments help the reader, so they do not count. */
+function countCodeLines(text: string): number {
+  return text.split("\n").filter((line) => !/^\s*($|\/\/|\/\*|\*( |\/|$))/.test(line)).length;
 }
 
 /** The callbacks of `describe` and `it` are exempt from the limit on a function's length. */
