@@ -104,9 +104,6 @@ export const HTTP_REPLAY_BYTES_MAX = 64 * 1024;
 /** Size at which a service's access log on a node is rotated. One older file is kept. */
 export const ACCESS_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** With less free space a node takes no new tasks, until twice as much is free. */
-export const NODE_FREE_BYTES_MIN = 4 * 1024 * 1024;
-
 // Local restarts
 /** A node without a session restarts its tasks after this long. An election takes less. */
 export const LEADERLESS_MS = 3000;

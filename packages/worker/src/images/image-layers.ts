@@ -16,8 +16,8 @@ import { dirname, join } from "node:path";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
-import { checkFreeSpace } from "@skein/common/system/bundle/blob-store";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import {
@@ -188,7 +188,7 @@ export class ImageLayerCache {
 
   async #fetchLayer(path: string, blob: BlobDescriptor, fetch: BlobFetcher): Promise<void> {
     if (existsSync(path)) return;
-    const checkSpace = () => checkFreeSpace(dirname(path), blob.size * LAYER_SPACE_FACTOR);
+    const checkSpace = () => requireRoom(dirname(path), { bytes: blob.size * LAYER_SPACE_FACTOR });
     // If space is short, delete the blobs that are kept for other nodes and check again.
     await checkSpace().catch(() => this.blobs.sweep(0).then(checkSpace));
     await this.blobs.use(blob, fetch, (file) =>

@@ -7,8 +7,8 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
-import { checkFreeSpace } from "@skein/common/system/bundle/blob-store";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { tar } from "@skein/common/system/fs/tar";
 import { TAR_BLOCK_BYTES } from "@skein/common/system/fs/tar-entry";
 import {
@@ -127,7 +127,7 @@ async function extract(
     diskError = error;
     running.child.kill("SIGKILL");
   };
-  const poll = () => checkFreeSpace(dirname(directory), 0).catch(stop);
+  const poll = () => requireRoom(dirname(directory)).catch(stop);
   const watch = setInterval(poll, LAYER_SPACE_POLL_MS);
   let messages: readonly string[] = [];
   try {
@@ -140,7 +140,7 @@ async function extract(
   } finally {
     clearInterval(watch);
   }
-  await checkFreeSpace(dirname(directory), 0);
+  await requireRoom(dirname(directory));
   return { lacksLinks: messages.some((line) => MISSING_LINK.test(line)) };
 }
 

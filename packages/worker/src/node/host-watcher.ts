@@ -7,6 +7,7 @@
 import { isIP } from "node:net";
 import os from "node:os";
 import { isDeepStrictEqual } from "node:util";
+import { type DiskLevel, rateDiskSpace } from "@skein/common/disk-policy";
 import { parseHost } from "@skein/common/host-port";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -15,9 +16,9 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { type MountReport } from "../api/unnamed-mounts.ts";
-import { type DiskLevel, measureDiskSpace, rateDiskSpace } from "../engine/disk-space.ts";
 import { optionOrDefault } from "./command-line.ts";
 import {
   findDevice,
@@ -81,7 +82,7 @@ export class HostWatcher {
     return {
       hostname: this.#followed.name,
       ...(this.#disk === "full" && { diskFull: true }),
-      ...(this.#disk === "low" && { diskLow: true }),
+      ...((this.#disk === "low" || this.#disk === "reserve") && { diskLow: true }),
       ...this.#mounts,
     };
   }
@@ -176,7 +177,7 @@ export class HostWatcher {
     if (level === this.#disk) return;
     this.#disk = level;
     if (level === "full") log.write("error", "the disk is full: this node takes no new tasks");
-    else if (level === "low") log.write("warn", "the disk is nearly full");
+    else if (level !== "enough") log.write("warn", "the disk is nearly full");
     else log.write("info", "the disk has space again");
     changed();
   }

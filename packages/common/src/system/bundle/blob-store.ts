@@ -13,6 +13,7 @@ import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { requireRoom } from "../fs/disk-space.ts";
 import { syncPath } from "../fs/replace-file.ts";
 import { afterFsyncDelay } from "../fs/slow-disk.ts";
 import { ImageError } from "../image/image-error.ts";
@@ -138,7 +139,7 @@ export class BlobStore {
   }
 
   checkSpace(bytes: number): Promise<void> {
-    return checkFreeSpace(this.#directory, bytes);
+    return requireRoom(this.#directory, { bytes });
   }
 
   async #store(
@@ -202,16 +203,4 @@ export class BlobStore {
     }
     return { digest: `${PREFIX}${hash.digest("hex")}`, bytes };
   }
-}
-
-/** Throws if writing `bytes` would use the disk space reserved for logs and tasks. */
-export async function checkFreeSpace(directory: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await fs.statfs(directory);
-  const needed = bytes + BUNDLE_DISK_RESERVE_BYTES;
-  if (bavail * bsize >= needed) return;
-  const mebibytes = Math.ceil(needed / 2 ** 20);
-  throw new ImageError(
-    507,
-    `this node's disk has less than ${mebibytes} MiB free; free up space in ${directory}`,
-  );
 }

@@ -1,4 +1,5 @@
 import { errorMessage } from "../../error-message.ts";
+import { NoRoomError } from "../fs/disk-space.ts";
 
 /** Why work on an image failed. The message completes "Cannot pull image nginx: ". */
 export class ImageError extends Error {
@@ -14,9 +15,9 @@ export class ImageError extends Error {
     this.status = status;
   }
 
-  /** Errors of streams and disks become a 500. */
+  /** Errors of streams and disks become a 500, and a refusal of the disk policy a 507. */
   static from(error: unknown): ImageError {
     if (error instanceof ImageError) return error;
-    return new ImageError(500, errorMessage(error));
+    return new ImageError(error instanceof NoRoomError ? 507 : 500, errorMessage(error));
   }
 }

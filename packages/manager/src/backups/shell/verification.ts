@@ -10,7 +10,7 @@ import {
   locateRepository,
 } from "@skein/common/model/offsite";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { checkFreeSpace } from "@skein/common/system/bundle/blob-store";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import {
   downloadClusterBackup,
   listClusterSnapshots,
@@ -104,7 +104,7 @@ export class Verification {
       v.object({ total_size: v.number() }),
     );
     // The files are joined into one.
-    await checkFreeSpace(this.#deps.scratch, 2 * stats.total_size);
+    await requireRoom(this.#deps.scratch, { bytes: 2 * stats.total_size });
     const path = join(restic.directory, "download.bak");
     const wanted = { snapshotId: newest.id, passphrase: destination.password, path };
     const { head } = await downloadClusterBackup(restic, wanted);
@@ -132,7 +132,7 @@ export class Verification {
         const isPartial = isCovered && set.volumes.some((name) => !newest.volumes.includes(name));
         if (isPartial || this.#listed?.includes(set.id) === false) throw new Error(NOT_SAVED);
         await checkStructure(restic);
-        await checkFreeSpace(scratch, newest.bytes);
+        await requireRoom(scratch, { bytes: newest.bytes });
         await restic.run(
           await buildRestoreArgs(restic, newest.id, join(restic.directory, "files")),
         );

@@ -2,9 +2,10 @@
 import { createReadStream, existsSync, promises as fs } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { getThreshold } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
-import { getLowBytes, measureDiskSpace } from "../../engine/disk-space.ts";
 import type { CopyOptions, PatchSummary } from "../copy/interfaces.ts";
 import { type MessageOf, StandbyRefusal, type TransferChannel } from "./channel.ts";
 import { createDirectory, requireRoom, saveFile, unwrap, withTemporaryPath } from "./files.ts";
@@ -59,7 +60,7 @@ export async function receivePatch(
   const sequences = getHeldSequences(standby.state);
   await channel.send({ kind: "ready", plan, sequence: getNextSequence(standby.state), sequences });
   if (plan === "skip") return { kind: "stored" };
-  const lowBytes = offer.automatic ? getLowBytes(measureDiskSpace(deps.root)) : 0;
+  const lowBytes = offer.automatic ? getThreshold(measureDiskSpace(deps.root), "low").bytes : 0;
   const reserveBytes = Math.max(deps.reserveBytes, LOW_DISK_MARGIN * lowBytes);
   const receiver = {
     standby,

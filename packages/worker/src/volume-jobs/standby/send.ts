@@ -14,13 +14,13 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { NODE_FREE_BYTES_MIN } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { NodeId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import { dialLinkStream } from "@skein/common/system/link/link-duplex";
 import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
-import { NODE_FREE_BYTES_MIN } from "../../limits.ts";
 import type { JobContext, VolumeWriters } from "../interfaces.ts";
 import { StandbyRefusal, TransferChannel } from "./channel.ts";
 import {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { type DiskLevel, rateDiskSpace } from "./disk-space.ts";
+import { type DiskLevel, rateDiskSpace } from "./disk-policy.ts";
 
 describe("the level of a disk's free space", () => {
   const GIB = 2 ** 30;
@@ -17,12 +17,12 @@ describe("the level of a disk's free space", () => {
   it("needs more room to recover", () => {
     expect([rate(20, 2.1, "low"), rate(20, 2.6, "low")]).to.deep.equal(["low", "enough"]);
     const levels = [rate(20, 0.003), rate(20, 0.006, "full"), rate(20, 0.006, "low")];
-    expect(levels).to.deep.equal(["full", "full", "low"]);
+    expect(levels).to.deep.equal(["full", "full", "reserve"]);
   });
 
-  it("is low, but not full, while only root can write", () => {
+  it("is not full while only root can write", () => {
     const space = { bytes: 20 * GIB, freeBytes: 0, usableBytes: GIB, files: 0, freeFiles: 0 };
-    expect(rateDiskSpace(space, "enough")).to.equal("low");
+    expect(rateDiskSpace(space, "enough")).to.equal("reserve");
   });
 
   it("counts inodes", () => {
