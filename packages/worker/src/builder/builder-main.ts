@@ -17,7 +17,7 @@ import { syncContextFiles } from "./context-files.ts";
 import type { BuilderJob, BuilderResult, MessageFromBuilder } from "./protocol.ts";
 import { readTextInRoot, resolveInRoot } from "./rootfs.ts";
 import { BuildStageRunner } from "./stages.ts";
-import { BuildCache } from "./step-cache.ts";
+import { BuildCache, pruneBuildCache } from "./step-cache.ts";
 import { BuildWorkspace } from "./workspace.ts";
 
 process.umask(0o022);
@@ -44,8 +44,8 @@ async function callWorker<T>(request: MessageFromBuilder): Promise<T> {
 }
 
 async function runJob(job: BuilderJob): Promise<BuilderResult> {
+  if (job.kind === "prune") return pruneBuildCache(job.directory, job.keepBytes, job.keepSinceMs);
   const cache = new BuildCache(job.directory);
-  if (job.kind === "prune") return cache.prune(job.keepBytes, job.keepSinceMs);
   await removeDeviceNodesOnce(join(job.directory, "layers"), join(job.directory, ".no-devices"));
   const workspace = new BuildWorkspace(join(job.directory, "work"));
   try {

@@ -80,29 +80,43 @@ export class BuildCache {
     }
     return { created, diffId };
   }
+}
 
-  /** Keeps the latest entries up to `keepBytes`, and all that were used since `keepSinceMs`. */
-  prune(keepBytes: number, keepSinceMs = Number.POSITIVE_INFINITY): BuildCachePruneReport {
-    const entries = ["steps", "layers", "mounts"]
-      .flatMap((kind) =>
-        fs.readdirSync(join(this.#root, kind)).map((name) => join(this.#root, kind, name)),
-      )
-      .map((path) => ({ path, stats: fs.statSync(path) }))
-      .sort((a, b) => b.stats.mtimeMs - a.stats.mtimeMs);
-    const trash = fs.mkdtempSync(join(this.#root, "work/"));
-    const pruned = { CachesDeleted: [] as string[], SpaceReclaimed: 0 };
-    let total = 0;
-    for (const { path, stats } of entries) {
-      const bytes = stats.isFile() ? stats.blksize : measureBytes(path);
-      total += bytes;
-      if (total < keepBytes || stats.mtimeMs >= keepSinceMs) continue;
-      fs.renameSync(path, join(trash, basename(path))); // C1
-      if (stats.isDirectory()) pruned.CachesDeleted.push(basename(path).slice(0, 25));
-      pruned.SpaceReclaimed += bytes;
+/**
+ * Keeps the latest entries up to `keepBytes`, and all that were used since `keepSinceMs`. It
+ * creates nothing, so it works on a full disk: each entry in turn takes the name `work`.
+ */
+export function pruneBuildCache(
+  root: string,
+  keepBytes: number,
+  keepSinceMs = Number.POSITIVE_INFINITY,
+): BuildCachePruneReport {
+  const removeWork = () => runBuildTool(["rm", "-rf", "work"], root);
+  removeWork();
+
+  const entries = ["steps", "layers", "mounts"]
+    .map((kind) => join(root, kind))
+    .filter((folder) => fs.existsSync(folder))
+    .flatMap((folder) => fs.readdirSync(folder).map((name) => join(folder, name)))
+    .map((path) => ({ path, stats: fs.statSync(path) }))
+    .sort((a, b) => b.stats.mtimeMs - a.stats.mtimeMs);
+
+  const pruned = { CachesDeleted: [] as string[], SpaceReclaimed: 0 };
+  let total = 0;
+  for (const { path, stats } of entries) {
+    const bytes = stats.isFile() ? stats.blksize : measureBytes(path);
+    total += bytes;
+    if (total < keepBytes || stats.mtimeMs >= keepSinceMs) continue;
+
+    if (stats.isFile()) fs.unlinkSync(path);
+    else {
+      fs.renameSync(path, join(root, "work")); // C1
+      removeWork();
+      pruned.CachesDeleted.push(basename(path).slice(0, 25));
     }
-    runBuildTool(["rm", "-rf", "work"], this.#root);
-    return pruned;
+    pruned.SpaceReclaimed += bytes;
   }
+  return pruned;
 }
 
 function touch(path: string): void {
