@@ -176,6 +176,9 @@ const MATRICES = [
  */
 const LONG_DRILL = "test/production/drill.test.ts";
 
+/** The gate has disk-policy.test.ts, and evictor.test.ts. */
+const LONG_SMALLEST = "test/production/smallest-server.test.ts";
+
 /** The gate has test/hosts/first-hour.test.ts, and scripts/remedies.test.ts. */
 const LONG_ADVICE = "test/hosts/advice.test.ts";
 
@@ -250,7 +253,7 @@ const FULL: readonly Definition[] = [
     name: "production",
     ...REAL,
     mocha: ["test/production/*.test.ts"],
-    except: [LONG_DRILL, ...ONLY_LONG],
+    except: [LONG_DRILL, LONG_SMALLEST, ...ONLY_LONG],
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
@@ -390,6 +393,12 @@ const LONG: readonly Definition[] = [
     parts: ["right after each step", "during each step", "finds the missing sync"],
     needs: ["root", "namespaces", "docker"],
     env: LONG_ENV,
+  },
+  {
+    name: "smallest server",
+    ...REAL,
+    mocha: [LONG_SMALLEST],
+    needs: ["root", "namespaces", "docker"],
   },
   { name: "drill", ...REAL, mocha: [LONG_DRILL], needs: ["root", "namespaces", "docker"] },
   {

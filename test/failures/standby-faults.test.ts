@@ -406,7 +406,7 @@ describe("a standby", function standbys() {
   (isRoot ? describe : describe.skip)("on a small disk (needs root)", () => {
     it("is seeded without twice the room, and keeps the reserve and its snapshot", async () => {
       expect([owner.mount("tmpfs", 40), standby.mount("tmpfs", 40)]).to.deep.equal([true, true]);
-      await start({ reserveBytes: 8 * MIB });
+      await start();
       const files = write(12 * 1024);
       await capture();
       write(6 * 1024);
@@ -416,23 +416,25 @@ describe("a standby", function standbys() {
         freeMin = Math.min(freeMin, bavail * bsize);
       }, 1);
       const refusal = await failure(capture()).finally(() => clearInterval(poll));
-      expect(refusal).to.match(/^the standby on other: the disk has \d+ MiB free.*its fault/);
+      expect(refusal).to.match(
+        /^the standby on other: .*disk has less than \d+ MiB free.*its fault/,
+      );
       expect(freeMin).to.be.within(8 * MIB, 16 * MIB);
       expect(await readHeld()).to.equal(files);
       await eventually(10_000, "clean-up", () => expect(listLeftovers(standby)).to.have.length(0));
     });
 
-    it("keeps the disk from getting low if it is automatic", async () => {
+    it("makes no large automatic copy that would leave the disk low, but updates one", async () => {
       expect(standby.mount("tmpfs", 160)).to.equal(true);
       await start();
       runScript('fallocate -l 136M "$0/filler"', standby.disk);
       write(3 * 1024);
       const automatic = () => failure(capture({ isAutomatic: true }));
-      expect(await automatic(), "before it writes").to.match(
-        /24 MiB free, and needs 27.*its fault/,
-      );
+      expect(await automatic(), "before it writes").to.match(/less than 27 MiB free.*its fault/);
       await capture();
-      expect(await automatic(), "a patch").to.match(/needs 24 MiB.*its fault/);
+      const files = write(1);
+      await capture({ isAutomatic: true });
+      expect(await readHeld()).to.equal(files);
     });
 
     it("completes a patch that a full disk has interrupted", async () => {

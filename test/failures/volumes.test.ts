@@ -232,7 +232,7 @@ describe("a service with a local volume", function volumes() {
 
   it("shows the size of each node's volumes", async () => {
     expect(await cluster().skein("system", "df")).to.match(
-      /^NODE +TASKS +CONTAINERS +VOLUMES .* FREE\n[^]*^worker-2 +\d+ kB +\d+ kB +2\d MB /m,
+      /^NODE +TASKS +CONTAINERS +VOLUMES .* FREE +LEVEL\n[^]*^worker-2 +\d+ kB +\d+ kB +2\d MB /m,
     );
   });
 

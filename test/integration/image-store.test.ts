@@ -11,7 +11,6 @@ import { gzipSync } from "node:zlib";
 import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
 import { IMAGE_MEDIA_TYPES } from "@skein/common/image/manifest";
 import { NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
-import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { imageDigestReply } from "@skein/common/system/image/distribution";
 import { HOST_PLATFORM } from "@skein/common/system/image/documents";
@@ -341,22 +340,10 @@ describe("an image store", function () {
       expect(fetched).to.have.members([...store.files.sizes.keys()]);
     });
 
-    it("says that the disk is too full before it fetches a layer", async () => {
-      const { id, blobs } = await load([base]);
-      const { statfs } = fs;
-      Object.assign(fs, {
-        statfs: async () => ({ bavail: BUNDLE_DISK_RESERVE_BYTES + LARGE, bsize: 1 }),
-      });
-      const error = await getError(layers.open(id, fetch));
-      Object.assign(fs, { statfs });
-      expect(error).to.include("MiB free; free up space in");
-      expect(fetched).not.to.include(blobs[0]?.digest);
-    });
-
-    it("gives up a layer that is far larger than its blob, and frees the disk", async function () {
+    it("refuses a large blob at once, and gives up a layer that grows too large", async function () {
       const disk = join(root, "node");
       await fs.mkdir(disk);
-      const size = `size=${BUNDLE_DISK_RESERVE_BYTES + 2 ** 23}`;
+      const size = "size=20m";
       if (spawnSync("mount", ["-t", "tmpfs", "-o", size, "tmpfs", disk]).status !== 0) {
         process.stdout.write("skipped: only root can mount a small disk\n");
         this.skip();
@@ -369,6 +356,10 @@ describe("an image store", function () {
         expect(fetched).to.have.members([...store.files.sizes.keys()]);
         expect(await fs.readdir(join(disk, "layers"))).to.deep.equal([]);
         expect(await layers.open((await load([base])).id, fetch)).to.have.length(1);
+
+        const large = await load([await tinyLayer({ name: "a", data: randomBytes(2 ** 22) })]);
+        expect(await getError(layers.open(large.id, fetch))).to.include("MiB free");
+        expect(fetched).not.to.include(large.blobs[0]?.digest);
       } finally {
         spawnSync("umount", [disk]);
       }
@@ -390,12 +381,31 @@ describe("an image store", function () {
       expect(await listBlobs()).to.have.length(0);
 
       await layers.open(await large(), fetch);
-      const next = await large();
-      const { statfs } = fs;
-      Object.assign(fs, { statfs: async () => ({ bavail: 0, bsize: 1 }) });
-      await getError(layers.open(next, fetch));
-      Object.assign(fs, { statfs });
+      await layers.evict(
+        () => true,
+        () => [],
+      );
       expect(await listBlobs()).to.have.length(0);
+    });
+
+    it("evicts idle images during a fetch, but none that is held, kept or new", async () => {
+      const ids: string[] = [];
+      const tops: string[] = [];
+      for (const name of ["held", "kept", "idle", "new"]) {
+        now += 20_000;
+        const { id } = await load([base, await tinyLayer({ name })]);
+        async function* evictFirst(digest: string) {
+          await layers.evict(
+            () => name === "new",
+            () => ids.slice(1, 2),
+          );
+          yield* fetch(digest);
+        }
+        ids.push(id);
+        tops.push((await layers.open(id, evictFirst))[1] ?? "");
+        layers.hold(() => ids.slice(0, 1));
+      }
+      expect(tops.map(existsSync)).to.deep.equal([true, true, false, true]);
     });
 
     it("takes 100 layers in their order, and rejects 128", async () => {

@@ -10,7 +10,7 @@ import {
   rmdirSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { must } from "@skein/common/assert";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { until } from "./wait.ts";
@@ -50,6 +50,26 @@ export class ServerCgroups {
       path === this.#unified ? join(path, "init.scope") : path,
     );
     return ["sh", "-ec", ENTER, groups.join(" ")];
+  }
+
+  /** Returns the reader of the number of processes that the limit has killed. */
+  limitMemory(bytes: number): () => number {
+    const legacy = findCgroupDirectory("memory");
+    const isUnified = existsSync(join(this.#unified, "memory.max"));
+    const group = isUnified
+      ? this.#unified
+      : join(must(legacy, "a memory controller"), basename(this.#unified));
+    if (!isUnified) {
+      mkdirSync(group);
+      this.#directories.push(group);
+      // Services inherit the group from systemd.
+      const init = readFileSync(join(this.#unified, "init.scope/cgroup.procs"), "utf8");
+      for (const pid of init.trim().split("\n")) writeFileSync(join(group, "cgroup.procs"), pid);
+    }
+
+    writeFileSync(join(group, isUnified ? "memory.max" : "memory.limit_in_bytes"), String(bytes));
+    const events = join(group, isUnified ? "memory.events" : "memory.oom_control");
+    return () => Number(/^oom_kill (\d+)/m.exec(readFileSync(events, "utf8"))?.[1]);
   }
 
   /** Runs `work` while no process of the groups runs. */

@@ -98,14 +98,15 @@ export class LoopDisk implements ServerDisk {
 
   /**
    * A flush syncs the image on the machine's busy disk, which no cut touches. So a disk without
-   * `flushes` loses the same writes and is faster, but `countFlushes` stands still.
+   * `flushes` loses the same writes and is faster, but `countFlushes` stands still. With 0
+   * `inodes`, their number follows the size.
    */
-  static async create({ flushes = true } = {}): Promise<LoopDisk> {
+  static async create({ flushes = true, size = IMAGE_SIZE, inodes = 0 } = {}): Promise<LoopDisk> {
     const disk = new LoopDisk(flushes ? MOUNT_OPTIONS : `${MOUNT_OPTIONS},nobarrier`);
     try {
       mkdirSync(disk.#mountPoint);
       const lazy = "lazy_itable_init=1,lazy_journal_init=1";
-      await exec("mkfs.ext4", ["-q", "-E", lazy, disk.image, IMAGE_SIZE]);
+      await exec("mkfs.ext4", ["-q", "-E", lazy, "-N", String(inodes), disk.image, size]);
       await disk.#mount();
     } catch (error) {
       await disk.remove();

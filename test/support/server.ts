@@ -110,6 +110,11 @@ export class Server {
     return this.get("/skein/v1/status");
   }
 
+  /** It covers what starts from now on, until the next boot. */
+  async limitMemory(bytes: number): Promise<() => number> {
+    return (await this.#waitForBoot()).cgroups.limitMemory(bytes);
+  }
+
   /** Runs a shell command now, and at every later boot before the node starts. */
   async addStartupCommand(line: string): Promise<void> {
     await this.sh(line);

@@ -57,6 +57,27 @@ export interface PlannedWrite extends Partial<DiskAmount> {
   readonly priority?: WritePriority;
 }
 
+/** A write that waits for room. `diskBytes` tells its file system from the node's others. */
+export interface EvictionRequest extends PlannedWrite {
+  readonly diskBytes: number;
+}
+
+/**
+ * All that a node ever evicts, the cheapest loss first. Volumes, standbys, their retired copies and
+ * the images of running and last good revisions are not among it.
+ */
+export const EVICTION_ORDER = [
+  /** Downloaded layers that wait for other nodes, and unpacked images and bundles without a task. */
+  "unpacked",
+  "old-build-cache",
+  /** Those that Skein built for removed stacks and old revisions. */
+  "images",
+  /** Without it, the next build starts from nothing. */
+  "recent-build-cache",
+  "anonymous-copies",
+] as const;
+export type EvictionKind = (typeof EVICTION_ORDER)[number];
+
 const FULL: DiskAmount = { bytes: NODE_FREE_BYTES_MIN, files: NODE_FREE_FILES_MIN };
 
 export function getThreshold(space: DiskSpace, name: keyof typeof THRESHOLDS): DiskAmount {
@@ -94,9 +115,56 @@ export function getFloor(space: DiskSpace, priority: WritePriority): DiskAmount 
 
 /** How much must be freed before the write may happen. Undefined if it fits. */
 export function findShortage(space: DiskSpace, write: PlannedWrite): DiskAmount | undefined {
+  return findMissing(space, getRequiredRoom(space, write));
+}
+
+/** How much more to evict of this kind. Undefined if the rest of it stays. */
+export function findEvictionNeed(
+  kind: EvictionKind,
+  space: DiskSpace,
+  request?: EvictionRequest,
+): DiskAmount | undefined {
+  // Nothing is evicted for a write to another disk, or for one that no eviction can make fit.
+  const canHelp = request?.diskBytes === space.bytes && (request.bytes ?? 0) < space.bytes;
+  const write = canHelp ? request : undefined;
+  const findNeed = (level: DiskAmount) =>
+    findMissing(space, write ? max(level, getRequiredRoom(space, write)) : level);
+
+  switch (kind) {
+    case "unpacked":
+    case "old-build-cache":
+      return findNeed(getThreshold(space, "evict"));
+    case "images":
+    case "recent-build-cache":
+      // These are missed more, so they go only to avoid the warning.
+      return findNeed(getFloor(space, "optional"));
+    case "anonymous-copies": {
+      // They cannot be made again, so they go only after the warning, and only to avoid a refusal.
+      const hasWarned = findMissing(space, getThreshold(space, "low")) !== undefined;
+      const wouldRefuse = write?.priority !== "optional" && findShortage(space, write ?? {});
+      const recovered = scale(getThreshold(space, "reserve"), RECOVERY_FACTOR);
+      return hasWarned && wouldRefuse ? findNeed(recovered) : undefined;
+    }
+  }
+}
+
+/** The bytes that a standby's update must leave free. A small one may use the reserve. */
+export function getUpdateFloor(space: DiskSpace): number {
+  const halfOfFree = Math.floor(space.freeBytes / 2);
+  const floor = Math.min(halfOfFree, getFloor(space, "normal").bytes);
+  return Math.max(floor, getFloor(space, "urgent").bytes);
+}
+
+/** Nobody asked for an automatic standby, so a large first copy must not cause a warning. */
+export function getFirstCopyPriority(space: DiskSpace, automaticBytes = 0): WritePriority {
+  const isLarge = automaticBytes > getThreshold(space, "reserve").bytes / 4;
+  return isLarge ? "optional" : "normal";
+}
+
+function getRequiredRoom(space: DiskSpace, write: PlannedWrite): DiskAmount {
   const { bytes = 0, files = 0, priority = "normal" } = write;
   const floor = getFloor(space, priority);
-  return findMissing(space, { bytes: bytes + floor.bytes, files: files + floor.files });
+  return { bytes: bytes + floor.bytes, files: files + floor.files };
 }
 
 function findMissing(space: DiskSpace, wanted: DiskAmount): DiskAmount | undefined {
@@ -107,4 +175,8 @@ function findMissing(space: DiskSpace, wanted: DiskAmount): DiskAmount | undefin
 
 function scale({ bytes, files }: DiskAmount, factor: number): DiskAmount {
   return { bytes: Math.ceil(bytes * factor), files: Math.ceil(files * factor) };
+}
+
+function max(a: DiskAmount, b: DiskAmount): DiskAmount {
+  return { bytes: Math.max(a.bytes, b.bytes), files: Math.max(a.files, b.files) };
 }

@@ -26,10 +26,12 @@ import {
   removeStoreKey,
   writeStoreKey,
 } from "@skein/common/system/crypto/store-key-file";
+import { setEvictor } from "@skein/common/system/fs/disk-space";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
 import { AuditTrail } from "@skein/common/system/http/audit-trail";
 import { setApiCaller } from "@skein/common/system/http/caller";
+import { requestEviction } from "@skein/common/system/http/eviction-request";
 import { deflateMessage } from "@skein/common/system/link/deflate";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
 import { caErrorResponse } from "@skein/common/system/link/link-listener";
@@ -134,6 +136,7 @@ async function main(): Promise<void> {
   const api = await serveApi({ backend: { ...backend, alerts, offsite }, path });
   if (!api.ok) throw new ManagerStartError(api.error.reason);
   apiServer = api.value;
+  setEvictor((request) => requestEviction(path, "machines/self", request));
   clients = await serveApiOverTls(adapters.config, {
     ...adapters,
     clients: () => manager.view.cluster?.clients ?? [],

@@ -114,3 +114,6 @@ export const LEADERLESS_AFTER_START_MS = 10_000;
 export const ANONYMOUS_RETENTION_MS = 7 * 24 * 3_600_000;
 /** Most copies of one replica's path on a node, so that a crash loop cannot fill the disk. */
 export const ANONYMOUS_COPIES_MAX = 10;
+
+/** An image or a bundle is not evicted this soon after its use: a task may be about to hold it. */
+export const EVICTION_GRACE_MS = 10_000;

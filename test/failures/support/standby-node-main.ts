@@ -24,7 +24,6 @@ export interface NodeSettings {
   readonly root: string;
   readonly program: string;
   readonly bootId: string;
-  readonly reserveBytes: number;
   readonly stallMs: number;
   readonly dialMs: number;
 }

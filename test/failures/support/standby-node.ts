@@ -79,7 +79,7 @@ export class StandbyNode {
       identity: this.#settings.identity ?? (await issueNodeCertificate(authority, node)),
       root: this.root,
       program: join(REPOSITORY, "packages/worker/dist/volume-copy.mjs"),
-      ...{ bootId: "first", reserveBytes: 0, stallMs: 60_000, dialMs: 15_000 },
+      ...{ bootId: "first", stallMs: 60_000, dialMs: 15_000 },
       ...this.#settings,
       ...changes,
     };

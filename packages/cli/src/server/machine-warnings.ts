@@ -1,11 +1,11 @@
 /** Warns of faults of single machines, and of differences between machines. */
+
+import { rateDiskSpace } from "@skein/common/disk-policy";
 import { formatAge } from "../output/age.ts";
 import type { MachineReport } from "./machines.ts";
 
 /** `machine ls` warns if a clock is off by more than this, since logs no longer sort by time. */
 const MACHINE_CLOCK_WARNING_MS = 1000;
-/** `machine ls` warns of a disk with less than this share free. */
-const MACHINE_DISK_WARNING_SHARE = 0.1;
 
 export function findMachineWarnings(machines: readonly MachineReport[]): readonly string[] {
   const builds = namesBy(machines, ({ build }) => [build]);
@@ -26,13 +26,20 @@ export function describeClockOffset(offsetMs: number): string | undefined {
   return `the clock is ${formatAge(Math.abs(offsetMs))} ${direction} this machine's`;
 }
 
+/** A node of an earlier release reports only its bytes. */
+export function getDiskLevel(machine: MachineReport): string {
+  const { diskLevel, diskBytes: bytes, diskFreeBytes: freeBytes } = machine;
+  const space = { bytes, freeBytes, usableBytes: freeBytes, files: 0, freeFiles: 0 };
+  return diskLevel ?? rateDiskSpace(space, "enough");
+}
+
 function findFaults(machine: MachineReport): readonly string[] {
-  const { clockOffsetMs, diskFreeBytes, diskBytes, upgrade, lacks } = machine;
+  const { clockOffsetMs, upgrade, lacks } = machine;
   const faults: string[] = [];
   if (!machine.connected) faults.push("no contact with the leader; run skein doctor");
   const clock = describeClockOffset(clockOffsetMs);
   if (clock !== undefined) faults.push(`${clock}; run timedatectl set-ntp true`);
-  if (diskFreeBytes < diskBytes * MACHINE_DISK_WARNING_SHARE) {
+  if (getDiskLevel(machine) !== "enough") {
     faults.push("the disk is nearly full; run skein system df");
   }
   const kinds = Object.entries(lacks).map(([name, reason]) => ({ name, reason }));

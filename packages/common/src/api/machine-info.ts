@@ -90,6 +90,8 @@ export const machineInfoSchema = v.object({
   wall: v.number(),
   diskBytes: v.number(),
   diskFreeBytes: v.number(),
+  /** A `DiskLevel`. Earlier releases omit it. */
+  diskLevel: v.optional(v.string()),
   plane: v.string(),
   limits: v.array(v.string()),
   /** For each resource limit that the node cannot enforce, the reason. */

@@ -56,6 +56,9 @@ export const PART_CHECK = "part";
 /** The `check` of a fault that says that tasks wait for a disk that is not mounted. */
 export const DISK_CHECK = "disk";
 
+/** The `check` of a fault that says that the node has evicted copies of anonymous volumes. */
+export const EVICTION_CHECK = "eviction";
+
 /** With a service's name, the `check` of a fault that says that most of its requests fail. */
 export const REQUESTS_CHECK_PREFIX = "requests/";
 

@@ -15,6 +15,7 @@ export const PROBLEM_SEVERITIES = {
   "offsite-fault": "warning",
   "volume-anonymous": "warning",
   "volume-left-behind": "warning",
+  "volume-evicted": "warning",
   "volume-uncovered": "warning",
   "alert-undelivered": "warning",
   "node-down": "critical",

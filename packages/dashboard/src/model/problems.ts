@@ -22,6 +22,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "offsite-overdue": "An off-site backup is overdue",
   "offsite-fault": "An off-site backup needs attention",
   "volume-anonymous": "An update would leave data behind",
+  "volume-evicted": "* deleted the data of ended tasks",
   "volume-left-behind": "An ended task left data behind",
   "volume-uncovered": "* is not backed up off site",
   "alert-undelivered": "An alert was not delivered",

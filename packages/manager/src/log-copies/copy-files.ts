@@ -10,7 +10,9 @@
  */
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
+import { type DiskAmount, findShortage } from "@skein/common/disk-policy";
 import type { NodeId, TaskId } from "@skein/common/ids";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type TaskLogChunk, taskLogChunkSchema } from "@skein/common/wire/log-copy-messages";
 import { LOG_COPY_TASK_BYTES_MAX } from "./limits.ts";
@@ -104,9 +106,9 @@ export class LogCopyFiles {
     await fs.rmdir(join(this.#directory, file.nodeId)).catch(() => undefined);
   }
 
-  async freeBytes(): Promise<number> {
-    const { bavail, bsize } = await fs.statfs(this.#directory);
-    return bavail * bsize;
+  /** Copies leave the reserve free, because a full disk stops the Raft log. */
+  findShortage(): DiskAmount | undefined {
+    return findShortage(measureDiskSpace(this.#directory), {});
   }
 
   async #write(file: LogCopyFile, parts: readonly TaskLogChunk[]): Promise<void> {

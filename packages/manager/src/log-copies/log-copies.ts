@@ -16,8 +16,6 @@ import type { ClusterView, RowChange } from "../store/view.ts";
 import { LogCopyFiles } from "./copy-files.ts";
 import { type DeletedTask, type LogCopyFile, pickCopiesToRemove } from "./retention.ts";
 
-/** Disk space that copies leave free on a manager, because a full disk stops the Raft log. */
-const LOG_COPY_DISK_RESERVE_BYTES = 1024 ** 3;
 /** Shortest pause between a node's uploads. Output of the last pause is lost with the node. */
 const LOG_COPY_PAUSE_MS_MIN = 2000;
 /** The pause grows with the cluster: each of a thousand nodes uploads every twenty seconds. */
@@ -114,7 +112,7 @@ export class LogCopyStore {
       if (deletedAt < now - LOG_COPY_SWEEP_MS) this.#awaited.delete(key);
     }
     await this.#marking;
-    const missingBytes = LOG_COPY_DISK_RESERVE_BYTES - (await this.#files.freeBytes());
+    const missingBytes = this.#files.findShortage()?.bytes ?? 0;
     const isInStore = (file: LogCopyFile): boolean =>
       view.tasks.get(taskId(file.taskId)) !== undefined;
     const state = { now, isInStore, missingBytes };
@@ -123,7 +121,7 @@ export class LogCopyStore {
     }
     const bytes = [...this.#files.files].reduce((sum, file) => sum + file.bytes, 0);
     metrics.gauge("skein_log_copies_bytes", bytes);
-    this.#isFull = (await this.#files.freeBytes()) < LOG_COPY_DISK_RESERVE_BYTES;
+    this.#isFull = this.#files.findShortage() !== undefined;
   }
 
   /** Stores the parts. Returns the pause until the next upload, or undefined on failure. */

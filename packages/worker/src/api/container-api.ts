@@ -37,7 +37,7 @@ import type { ContainerDeps, LocalContainer } from "./deps.ts";
 import { ContainerEvents } from "./events.ts";
 import * as exec from "./exec/exec.ts";
 import { ExecRegistry, execToEngine } from "./exec/registry.ts";
-import { inspectMachine, pruneMachine, upgradeMachine } from "./machine.ts";
+import { evictOnMachine, inspectMachine, pruneMachine, upgradeMachine } from "./machine.ts";
 import * as networks from "./networks.ts";
 import { checkPaths } from "./path-check.ts";
 import * as volumes from "./volumes.ts";
@@ -92,6 +92,7 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
   "exec-inspect": (_deps, { subject }, { execs }) => json(execToEngine(execs.require(subject))),
   "machine-inspect": inspectMachine,
   "machine-upgrade": upgradeMachine,
+  "machine-evict": evictOnMachine,
   "machine-prune": pruneMachine,
   "path-check": checkPaths,
   "skein-gossip": (deps) => json(deps.gossip()),

@@ -1,12 +1,13 @@
 /** The routes that describe and upgrade this node's machine. */
 
-import { statfsSync } from "node:fs";
 import { uptime } from "node:os";
 import { basename } from "node:path";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { MACHINE_PARTS, type MachineInfo, SELF_NODE_ID } from "@skein/common/api/machine-info";
 import { PACKAGE_BYTES_MAX, UPGRADE_READY_MS } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { makeRoom, measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { parseEvictionRequest } from "@skein/common/system/http/eviction-request";
 import { readBody } from "@skein/common/system/http/http-server";
 import {
   ApiException,
@@ -31,20 +32,20 @@ export function readMachineInfo(
   config: NodeConfig,
   cgroups: Cgroups,
   stateDir: string,
-  connected: boolean,
+  state: Pick<MachineInfo, "connected" | "diskLevel">,
 ): MachineInfo {
   const installation = findOwnInstallation();
-  const disk = statfsSync(stateDir);
+  const disk = measureDiskSpace(stateDir);
   return {
     name: config.name,
     build: installation === undefined ? SKEIN_VERSION : basename(findPackageRoot()),
     nodeVersion: process.versions.node,
     installed: installation !== undefined,
-    connected,
+    ...state,
     uptimeMs: Math.round(uptime() * 1000),
     wall: Date.now(),
-    diskBytes: disk.blocks * disk.bsize,
-    diskFreeBytes: disk.bavail * disk.bsize,
+    diskBytes: disk.bytes,
+    diskFreeBytes: disk.freeBytes,
     plane: config.plane,
     limits: [...cgroups.kinds()],
     lacks: cgroups.unsupported(),
@@ -69,6 +70,12 @@ export async function inspectMachine(deps: ContainerDeps, request: RouteRequest)
 export function pruneMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   requireOwnMachine(deps, request);
   return pruneVolumes(deps, request);
+}
+
+export async function evictOnMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
+  requireOwnMachine(deps, request);
+  await makeRoom(parseEvictionRequest(request.query));
+  return json({});
 }
 
 export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {

@@ -6,11 +6,14 @@ import type { IncomingMessage } from "node:http";
 import { basename, join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type EvictionKind } from "@skein/common/disk-policy";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { BUILD_CACHE_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { errorMessage } from "@skein/common/error-message";
 import { getImagePlatform } from "@skein/common/image/config";
 import type { Log } from "@skein/common/io/log";
+import { type EvictionSource, makeRoom, requireRoom } from "@skein/common/system/fs/disk-space";
 import type { Reply } from "@skein/common/system/http/reply";
 import { errorReply, json, SENT_REPLY, writeProgress } from "@skein/common/system/http/reply";
 import { hijackConnection, type RouteRequest } from "@skein/common/system/http/router";
@@ -21,15 +24,13 @@ import { BuildQueue } from "./build-queue.ts";
 import { type BuildRequest, parseBuildPruneRequest, parseBuildRequest } from "./build-request.ts";
 import { type BuilderClient, runBuilderProcess } from "./builder-process.ts";
 import { type BuildCacheRecord, type DirectoryMeasurer, listBuildCache } from "./cache-usage.ts";
+import { evictBuildCache } from "./evict-cache.ts";
 import type {
   BuildCachePruneReport,
   BuiltImage,
   ContainerLayerJob,
   ContainerLayerResult,
 } from "./protocol.ts";
-
-/** A build stops when its disk has less free space, so that the node can still write its state. */
-const BUILD_FREE_BYTES_MIN = 512 * 1024 * 1024;
 
 export interface ImageBuilderDeps {
   readonly images: NodeImageService;
@@ -58,13 +59,19 @@ export interface ContainerLayerClient<T> {
   readonly use: (result: ContainerLayerResult) => Promise<T>;
 }
 
-const DISK_CHECK_MS = 500;
+const DISK_CHECK_MS = 100;
+/** The cache entries of this last period are evicted later than older ones. */
+const RECENT_CACHE_MS = 3_600_000;
+/** A file's time may be behind the clock by this much. */
+const FILE_TIME_MARGIN_MS = 1000;
 /** Builds often come in a row; the cache is trimmed after the last. */
 const TRIM_AFTER_MS = 3000;
 /**
  * Global: a node makes a new `ImageBuilder` when it joins or leaves, and old builds may still run.
  */
 const QUEUE = new BuildQueue();
+/** For each running job, the wall time since which it may have touched cache entries. */
+const JOB_STARTS = new Set<() => number>();
 
 /**
  * Answers `POST /session`. Clients open one before a BuildKit build, and serve files and logins on
@@ -179,6 +186,20 @@ export class ImageBuilder {
     }
   }
 
+  listEvictionSources(): readonly EvictionSource[] {
+    const directory = this.#directory;
+    const create = (kind: EvictionKind, keepMs: number): EvictionSource => ({
+      kind,
+      directory,
+      evict: async (findNeed) => {
+        const keepSince = () => Math.min(Date.now() - keepMs, ...[...JOB_STARTS].map((at) => at()));
+        const entries = await evictBuildCache(directory, keepSince, () => findNeed() !== undefined);
+        if (entries > 0) this.#deps.log.write("info", "build cache evicted", { entries });
+      },
+    });
+    return [create("old-build-cache", RECENT_CACHE_MS), create("recent-build-cache", -Infinity)];
+  }
+
   async #prune(retention: { readonly keepBytes: number }): Promise<BuildCachePruneReport> {
     if (!existsSync(this.#directory)) return { CachesDeleted: [], SpaceReclaimed: 0 };
     const job = { kind: "prune", directory: this.#directory, ...retention } as const;
@@ -222,25 +243,34 @@ export class ImageBuilder {
     }
   }
 
-  /** Runs `work` in its turn, and aborts `stop` if the disk gets nearly full. */
+  /** Runs `work` in its turn, and aborts `stop` if it reaches the disk's reserve. */
   #runJob<T>(stop: AbortController, work: () => Promise<T>): Promise<T> {
     return QUEUE.run("shared", async () => {
-      const watch = setInterval(() => void this.#checkDisk(stop), DISK_CHECK_MS);
+      const start = markStart();
       try {
         await this.#checkDisk(stop);
+        JOB_STARTS.add(start);
+        void this.#watchDisk(stop, () => JOB_STARTS.has(start));
         return await work();
       } finally {
-        clearInterval(watch);
+        JOB_STARTS.delete(start);
         this.#trimSoon();
       }
     });
   }
 
+  async #watchDisk(stop: AbortController, isRunning: () => boolean): Promise<void> {
+    while (isRunning() && !stop.signal.aborted) {
+      void makeRoom();
+      await this.#checkDisk(stop);
+      await sleep(DISK_CHECK_MS);
+    }
+  }
+
   async #checkDisk(stop: AbortController): Promise<void> {
-    const disk = await fs.statfs(this.#deps.stateDir).catch(() => undefined);
-    if (disk === undefined || disk.bavail * disk.bsize >= BUILD_FREE_BYTES_MIN) return;
-    const reason = `the node's disk has less than ${BUILD_FREE_BYTES_MIN / 2 ** 20} MiB free`;
-    stop.abort(new BuildError(`${reason}\nFree up space, for example with skein build --prune.`));
+    await requireRoom(this.#deps.stateDir).catch((error: unknown) =>
+      stop.abort(new BuildError(`${errorMessage(error)}\nskein system df shows what takes it.`)),
+    );
   }
 
   #createClient({ request, stop, report, pulls, authFor, bases }: Build): BuilderClient {
@@ -268,4 +298,10 @@ export class ImageBuilder {
       },
     };
   }
+}
+
+/** Returns the reader of the present wall time. It follows a clock that is set back later. */
+function markStart(): () => number {
+  const [wall, now] = [Date.now(), performance.now()];
+  return () => Math.min(wall, Date.now() - (performance.now() - now)) - FILE_TIME_MARGIN_MS;
 }

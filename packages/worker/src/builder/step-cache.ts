@@ -7,6 +7,7 @@
  *       before it is deleted. So a builder may be killed at any time.
  *   C2. A layer in `layers` never changes, so builds share it without a lock.
  *   C3. The cache is pruned only while no build runs. `ImageBuilder` enforces this.
+ *   C4. A build touches an entry before it uses it, which keeps it from eviction (evict-cache.ts).
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -77,6 +78,7 @@ export class BuildCache {
       fs.renameSync(entry, this.layer(diffId, ""));
     } catch (error) {
       if (!fs.existsSync(this.layer(diffId, ""))) throw error; // C2
+      touch(this.layer(diffId, "")); // C4
     }
     return { created, diffId };
   }

@@ -94,15 +94,14 @@ export class BundleCache {
   }
 
   /** Deletes unused bundles. `used` has the digests that running or starting tasks need. */
-  async sweep(used: ReadonlySet<string>): Promise<void> {
+  async sweep(used: ReadonlySet<string>, idleMs = UNUSED_BUNDLE_RETENTION_MS): Promise<void> {
     const { log, clock } = this.#options;
     const now = clock.now();
     for (const digest of used) this.#usedAt.set(digest.replace("sha256:", ""), now);
     for (const path of [this.directory, this.#mounted].flatMap(listBundlePaths)) {
       const [key = ""] = basename(path).split(".");
       const idle = now - (this.#usedAt.get(key) ?? this.#since);
-      if (idle < UNUSED_BUNDLE_RETENTION_MS || this.#opening.has(join(dirname(path), key)))
-        continue;
+      if (idle < idleMs || this.#opening.has(join(dirname(path), key))) continue;
       this.#stamps.delete(path);
       // This includes the copies of ended tasks, which the engine may be removing too.
       await removeTree(path).then(

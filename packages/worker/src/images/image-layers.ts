@@ -4,14 +4,15 @@
  *
  * Invariants:
  *   L1. A directory is complete, and its blob verified, before it is renamed to its digest.
- *   L2. Opening and sweeping never overlap, so no layer is deleted between its check and its use.
+ *   L2. A sweep chooses and renames in one step, and keeps the images that are being opened. So no
+ *       layer is deleted between its check and its use.
  *   L3. No other user can reach a layer, whose files have the image's owners and setuid bits.
  *   L4. A layer that `open` returns holds no device node (device-nodes.ts).
  *   L5. A layer's notes are written before it is renamed. An image is complete when each layer
  *       with notes has its patch (layer-patch.ts), which is empty if nothing needs correcting.
  */
 import { createHash } from "node:crypto";
-import { existsSync, promises as fs } from "node:fs";
+import { existsSync, promises as fs, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
@@ -31,6 +32,7 @@ import { ImageError } from "@skein/common/system/image/image-error";
 import { searchImageIndex } from "@skein/common/system/image/index-search";
 import { mapLayersConcurrently } from "@skein/common/system/image/transfer";
 import { hasSubordinateIds } from "@skein/common/system/process/id-map";
+import { EVICTION_GRACE_MS } from "../limits.ts";
 import { removeDeviceNodesOnce } from "./device-nodes.ts";
 import { type BlobFetcher, LayerBlobCache } from "./layer-blobs.ts";
 import { buildLayerPatch, type LayerNotes, NO_LAYER_NOTES } from "./layer-patch.ts";
@@ -67,9 +69,8 @@ export class ImageLayerCache {
   /** Fetches of images and layers in progress, by digest. */
   readonly #fetches = new Map<string, Promise<void>>();
   readonly #usedAt = new Map<string, number>();
-  readonly #holders: (() => Iterable<string>)[] = [];
-  #opening = 0;
-  #sweeping: Promise<unknown> = Promise.resolve();
+  readonly #holders = new Set<() => Iterable<string>>();
+  readonly #opening = new Set<{ readonly digest: string }>();
   #checked: Promise<void> | undefined;
 
   constructor(directory: string, clock: Pick<Clock, "now">) {
@@ -78,12 +79,13 @@ export class ImageLayerCache {
     this.blobs = new LayerBlobCache(join(directory, BLOBS), clock);
   }
 
-  hold(digests: () => Iterable<string>): void {
-    this.#holders.push(digests);
+  hold(digests: () => Iterable<string>): () => void {
+    this.#holders.add(digests);
+    return () => this.#holders.delete(digests);
   }
 
   held(): readonly string[] {
-    return this.#holders.flatMap((digests) => [...digests()]);
+    return [...this.#holders].flatMap((digests) => [...digests()]);
   }
 
   /** Returns the layers' directories, lowest first. A cached image needs no manager. */
@@ -93,9 +95,9 @@ export class ImageLayerCache {
     fetching?: () => void,
   ): Promise<readonly string[]> {
     const readConfig = () => readCachedImageConfig(this.#directory, digest);
-    this.#opening += 1;
+    const opening = { digest };
+    this.#opening.add(opening); // L2
     try {
-      await this.#sweeping; // L2
       await this.#checkOldLayers(); // L4
       const known = await readConfig().catch(() => undefined);
       if (known !== undefined && isUnpacked(this.#directory, known))
@@ -105,17 +107,26 @@ export class ImageLayerCache {
       return await listImageLayers(this.#directory, await readConfig());
     } finally {
       this.#usedAt.set(toHex(digest), this.#clock.now());
-      this.#opening -= 1;
+      this.#opening.delete(opening);
     }
   }
 
   /** Deletes layers that no task has used for a while, and partial ones left by a killed agent. */
   async sweep(): Promise<void> {
     await this.blobs.sweep();
-    if (this.#opening > 0) return; // L2
-    const setAside = this.#sweeping.then(() => this.#setAside());
-    this.#sweeping = setAside.catch(() => undefined);
-    for (const path of await setAside) await removeTree(path);
+    const expired = this.#listIdle(UNUSED_LAYER_RETENTION_MS);
+    for (const path of this.#setAside(expired)) await removeTree(path);
+  }
+
+  /** Like `sweep`, but takes the least recently used images early while `isNeeded`. */
+  async evict(isNeeded: () => boolean, kept: () => readonly string[]): Promise<void> {
+    await this.blobs.sweep(0);
+    while (isNeeded()) {
+      const spared = new Set(kept().map(toHex));
+      const oldest = this.#listIdle(EVICTION_GRACE_MS).find((name) => !spared.has(name));
+      if (oldest === undefined) return;
+      for (const path of this.#setAside([oldest])) await removeTree(path);
+    }
   }
 
   #checkOldLayers(): Promise<void> {
@@ -129,34 +140,52 @@ export class ImageLayerCache {
     return this.#checked;
   }
 
-  async #setAside(): Promise<readonly string[]> {
-    const held = this.held();
+  /** The images that nothing has used for `idleMs`, the oldest first. */
+  #listIdle(idleMs: number): readonly string[] {
+    const held = [...this.held(), ...[...this.#opening].map(({ digest }) => digest)];
     if (held.includes(ALL_IMAGES)) return [];
+
     const now = this.#clock.now();
-    for (const digest of held) this.#usedAt.set(toHex(digest), now);
+    const names = this.#list(CONFIGS);
+    const isNew = (name: string) => !this.#usedAt.has(name);
+    for (const name of [...held.map(toHex), ...names.filter(isNew)]) this.#usedAt.set(name, now);
+
+    const age = (name: string) => now - (this.#usedAt.get(name) ?? now);
+    return names.filter((name) => age(name) >= idleMs).sort((a, b) => age(b) - age(a));
+  }
+
+  /** Forgets these images, and renames the layers that no other needs. It must not await (L2). */
+  #setAside(images: readonly string[]): readonly string[] {
+    if (this.held().includes(ALL_IMAGES)) return [];
+
     const needed = new Set<string>();
-    for (const name of await listNames(join(this.#directory, CONFIGS))) {
-      if (name === NO_DEVICES) continue;
-      const usedAt = this.#usedAt.get(name) ?? now;
-      this.#usedAt.set(name, usedAt);
-      if (now - usedAt < UNUSED_LAYER_RETENTION_MS && !name.includes(".")) {
-        const ids = (await readCachedImageConfig(this.#directory, name)).rootfs.diff_ids;
-        for (const [at, id] of ids.entries()) needed.add(toHex(id)).add(patchId(ids, at));
-      } else {
+    for (const name of this.#list(CONFIGS)) {
+      const path = configPath(this.#directory, name);
+      if (images.includes(name) || name.includes(".")) {
         this.#usedAt.delete(name);
-        await fs.rm(configPath(this.#directory, name));
+        rmSync(path);
+      } else {
+        const ids = decodeImageConfig(readFileSync(path)).rootfs.diff_ids;
+        for (const [at, id] of ids.entries()) needed.add(toHex(id)).add(patchId(ids, at));
       }
     }
+
     const unused: string[] = [];
-    for (const name of await listNames(join(this.#directory, LAYERS))) {
+    for (const name of this.#list(LAYERS)) {
       if (needed.has(name.replace(MAPPED, "").replace(NOTES, ""))) continue;
       const path = join(this.#directory, LAYERS, name);
       const isComplete = !name.includes(".") || name.endsWith(NOTES);
-      const aside = isComplete ? `${path}.unneeded-${now}` : path;
-      await fs.rename(path, aside); // L1
+      if (!isComplete && this.#fetches.size > 0) continue;
+      const aside = isComplete ? `${path}.unneeded-${this.#clock.now()}` : path;
+      renameSync(path, aside); // L1
       unused.push(aside);
     }
     return unused;
+  }
+
+  #list(folder: string): readonly string[] {
+    const path = join(this.#directory, folder);
+    return existsSync(path) ? readdirSync(path).filter((name) => name !== NO_DEVICES) : [];
   }
 
   #once(digest: string, work: () => Promise<void>): Promise<void> {
@@ -188,9 +217,7 @@ export class ImageLayerCache {
 
   async #fetchLayer(path: string, blob: BlobDescriptor, fetch: BlobFetcher): Promise<void> {
     if (existsSync(path)) return;
-    const checkSpace = () => requireRoom(dirname(path), { bytes: blob.size * LAYER_SPACE_FACTOR });
-    // If space is short, delete the blobs that are kept for other nodes and check again.
-    await checkSpace().catch(() => this.blobs.sweep(0).then(checkSpace));
+    await requireRoom(dirname(path), { bytes: blob.size * LAYER_SPACE_FACTOR });
     await this.blobs.use(blob, fetch, (file) =>
       createComplete(path, async (incoming) => {
         const notes = await unpackLayer(file, incoming);

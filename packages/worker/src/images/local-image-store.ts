@@ -81,6 +81,11 @@ export class LocalImageStore implements ImageStore {
     }
   }
 
+  /** Users put these images here, so only blobs without an image go. */
+  evict(): Promise<void> {
+    return this.sweep();
+  }
+
   #imagesAfter(change: Exclude<ImageChange, { action: "configure" }>) {
     if (
       change.action === "put" &&

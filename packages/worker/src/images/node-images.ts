@@ -5,6 +5,7 @@
  */
 import type { ImageConfig } from "@skein/common/image/config";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { type EvictionSource } from "@skein/common/system/fs/disk-space";
 import type { Reply } from "@skein/common/system/http/reply";
 import type { RouteRequest } from "@skein/common/system/http/router";
 
@@ -57,8 +58,10 @@ export interface NodeImageService {
   /** How many images the node's own store lists. */
   count(): Promise<number>;
   put(image: NewImage): Promise<NodeImage>;
-  /** Keeps these images unpacked. Others are deleted ten minutes after their last use. */
-  hold(digests: () => Iterable<string>): void;
+  /** Keeps these images unpacked until the result is called. Others expire, or are evicted. */
+  hold(digests: () => Iterable<string>): () => void;
+  /** `kept` names the images that stay unpacked, although nothing holds them. */
+  listEvictionSources(kept: () => readonly string[]): readonly EvictionSource[];
   /** The images' part of `docker system df`. */
   usage(): Promise<object>;
   /** Sends another node a layer that this one has just fetched. */

@@ -9,6 +9,7 @@ import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { type ArchiveFetchDeps, fetchArchive } from "@skein/common/system/bundle/archive-link";
+import { requestEviction } from "@skein/common/system/http/eviction-request";
 import { computeBlobDigest, decodeImageConfig } from "@skein/common/system/image/documents";
 import { serveImageRoute } from "@skein/common/system/image/image-api";
 import { ImageError } from "@skein/common/system/image/image-error";
@@ -77,6 +78,22 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
     readConfig: (digest) => readCachedImageConfigBytes(options.cacheDirectory, digest),
     count: () => countLocalImages(stateDir),
     hold: (digests) => layers.hold(digests),
+    listEvictionSources: (kept) => [
+      {
+        kind: "unpacked",
+        directory: options.cacheDirectory,
+        evict: (findNeed) => layers.evict(() => findNeed() !== undefined, kept),
+      },
+      {
+        kind: "images",
+        directory: stateDir,
+        evict: async (_findNeed, request) => {
+          await (await STORES.get(stateDir))?.evict();
+          const socket = cluster?.managerSocket();
+          if (socket !== undefined) await requestEviction(socket, "images", request);
+        },
+      },
+    ],
     sendLayer: layers.blobs.accept,
     serve: async (request) => serveImageRoute(await openStore(stateDir), request),
   };

@@ -111,7 +111,7 @@ export async function assembleNode(
   await standalone.open();
   const { api, tunnel, containers } = createApi(
     context,
-    { runtime, content, planes, worker, jobs, standalone, diagnosis, recording, defaults },
+    { runtime, content, planes, machine, worker, jobs, standalone, diagnosis, recording, defaults },
     host,
   );
   const manager = followRole(context, api, host);
@@ -165,6 +165,7 @@ function watchHost(
     explain: (reason) => exits.explain(reason),
     findFaults: () => [
       ...disks.faults(),
+      ...runtime.anonymousCopies.faults(),
       ...served.list(planes.plane?.lastError),
       ...paths.faults(),
     ],
@@ -261,6 +262,7 @@ function createApi(
     | "runtime"
     | "content"
     | "planes"
+    | "machine"
     | "worker"
     | "jobs"
     | "standalone"
@@ -290,7 +292,11 @@ function createApi(
     anonymousCopies: runtime.anonymousCopies,
     volumeReporter: worker.volumeReporter,
     readStandby: parts.jobs.readStandby,
-    machine: () => readMachineInfo(config, runtime.cgroups, stateDir, worker.info().connected),
+    machine: () =>
+      readMachineInfo(config, runtime.cgroups, stateDir, {
+        connected: worker.info().connected,
+        diskLevel: parts.machine.diskLevel,
+      }),
     checkMachine: () => diagnosis.check(),
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
     checkPromotion: (leader) => checkPromotion(stateDir, config, leader),

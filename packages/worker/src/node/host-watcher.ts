@@ -16,7 +16,7 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
-import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { makeRoom, measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { type MountReport } from "../api/unnamed-mounts.ts";
 import { optionOrDefault } from "./command-line.ts";
@@ -87,6 +87,10 @@ export class HostWatcher {
     };
   }
 
+  get diskLevel(): DiskLevel {
+    return this.#disk;
+  }
+
   faults(): readonly MachineFault[] {
     return this.#faults;
   }
@@ -139,6 +143,7 @@ export class HostWatcher {
   }
 
   async #poll(cannotWrite: boolean): Promise<void> {
+    void makeRoom();
     this.#followSpace(cannotWrite);
     this.#followFaults();
     if (this.#options.config.local) return;

@@ -7,10 +7,10 @@ import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import type { ProcessRecording } from "@skein/common/system/telemetry/node-recording";
 import type { Worker } from "../agent/worker.ts";
-import { startBundleSweeper } from "../bundles/sweep-bundles.ts";
 import type { TaskNamespaces } from "../engine/mounts/namespaces.ts";
 import { copyLocalImagesToCluster } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
+import { startCleanup } from "./cleanup.ts";
 import { type NodeContext, WorkerStartError } from "./context.ts";
 import type { ExitWatch } from "./exit-watch.ts";
 import { watchExpiry } from "./expired-node.ts";
@@ -91,7 +91,7 @@ export async function startNode(
   void node.exits.started().then(() => worker.openSession());
   void rememberDisks(runtime.base.volumes, [...worker.tasks(), ...node.standalone.tasks()]);
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
-  closers.push(startBundleSweeper(content.bundles, content.images, worker));
+  closers.push(startCleanup(context, content, runtime.anonymousCopies, worker));
   if (pending !== undefined) {
     if (!status.isRemoved) await waitUntilConnected(worker, stateDir);
     if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);

@@ -9,6 +9,7 @@ import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import { noMetrics } from "@skein/common/io/metrics";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { setEvictor } from "@skein/common/system/fs/disk-space";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { readAuditLog } from "@skein/common/system/http/audit-trail";
 import { saveTasksCgroup } from "@skein/common/system/process/background";
@@ -24,6 +25,7 @@ import { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
+import { Evictor } from "./evictor.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
 import { createStandaloneRuntime } from "./open-standalone.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
@@ -54,6 +56,7 @@ interface Parts {
   readonly standalone: StandaloneRuntime;
   readonly containers: ContainerApi;
   readonly images: NodeImageService;
+  readonly stopEvicting: () => void;
 }
 
 export class StandaloneEngine {
@@ -84,6 +87,7 @@ export class StandaloneEngine {
     this.#isClosed = true;
     const parts = await this.#parts;
     if (parts === undefined) return;
+    parts.stopEvicting();
     if (!keep) await parts.standalone.stopAll(machineStops);
     await parts.standalone.close();
     if (!keep && !machineStops) await removeStandaloneFiles(this.#options.home.stateDir);
@@ -122,13 +126,16 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
   await standalone.open();
   void rememberDisks(base.volumes, standalone.tasks());
   saveTasksCgroup(standalone.cgroups.cpuDirectory);
+  const builder = new ImageBuilder({ images, stateDir, entry, log });
+  const sources = [...images.listEvictionSources(() => []), ...builder.listEvictionSources()];
+  const stopEvicting = setEvictor(new Evictor({ sources, clock, log }).evict);
   const containers = new ContainerApi({
     config,
     log,
     metrics,
     images,
     volumes: base.volumes,
-    builder: new ImageBuilder({ images, stateDir, entry, log }),
+    builder,
     worker: NO_TASKS,
     engine: standalone.engine,
     standalone,
@@ -140,5 +147,5 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
     defaults,
     bug,
   });
-  return { standalone, containers, images };
+  return { standalone, containers, images, stopEvicting };
 }

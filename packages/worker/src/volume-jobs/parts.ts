@@ -3,7 +3,6 @@ import { dirname, join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import type { Network } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import type { Worker } from "../agent/worker.ts";
 import type { BundleCache } from "../bundles/bundle-cache.ts";
@@ -40,7 +39,6 @@ export function createJobParts(deps: JobPartsDeps): JobParts {
   const shared = {
     ...{ root: volumes.root, nodeName: config.name, bootId: readBootId(), log },
     copier: createVolumeCopier({ program, wall: () => clock.wall() }),
-    reserveBytes: BUNDLE_DISK_RESERVE_BYTES,
     stallMs: TRANSFER_STALL_MS,
   };
   const writers = new NodeVolumeWriters(deps);

@@ -3,11 +3,13 @@
  * suggests remedies. `skein force-new-cluster` is the last resort.
  */
 
-import { existsSync, readdirSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
+import { findShortage } from "@skein/common/disk-policy";
 import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import { hasMessageCode } from "@skein/common/model/message-codes";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { ApiClient } from "../../api/client.ts";
@@ -47,8 +49,6 @@ import { followsJoinedLeader } from "./status-text.ts";
 
 /** `doctor` reports a manager as frozen or stuck if it does not respond in this time. */
 const DOCTOR_TIMEOUT_MS = 1000;
-/** `doctor` warns below this free space: a few log segments and a snapshot for eight managers. */
-const DISK_FREE_BYTES_LOW = 512 * 1024 * 1024;
 
 interface Local extends LocalCluster {
   readonly managers: readonly LocalClusterNode[];
@@ -258,10 +258,11 @@ function storageFindings({ stateDir }: Local, node: LocalClusterNode): readonly 
 }
 
 function diskFindings({ stateDir }: Local): readonly ClusterProblem[] {
-  const { bavail, bsize } = statfsSync(stateDir);
-  const free = bavail * bsize;
-  if (free >= DISK_FREE_BYTES_LOW) return [];
-  const problem = `only ${formatSize(free)} free; managers cannot write their logs to a full disk`;
+  const space = measureDiskSpace(stateDir);
+  const shortage = findShortage(space, {});
+  if (shortage === undefined) return [];
+  const free = shortage.bytes > 0 ? formatSize(space.freeBytes) : plural(space.freeFiles, "inode");
+  const problem = `only ${free} free; managers cannot write their logs to a full disk`;
   return [{ object: stateDir, problem, remedy: "Free some disk space." }];
 }
 

@@ -1,6 +1,7 @@
 /** `skein system …`. Unlike Docker's, `df` shows every node. */
 import { STATE_DIRECTORIES } from "@skein/common/api/machine-info";
 import { formatSize } from "../../output/text.ts";
+import { getDiskLevel } from "../../server/machine-warnings.ts";
 import { listMachines } from "../../server/machines.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { connectApi } from "../shared/requests.ts";
@@ -23,7 +24,13 @@ async function showDiskUsage(flags: GlobalFlags): Promise<void> {
   const what = "show disk usage";
   const machines = orFail(await listMachines(await connectApi(flags, what), "disk"), what);
   const reports = machines.flatMap(({ name, info }) => {
-    if (info.ok) return { name, ...info.value.disk, free: info.value.diskFreeBytes };
+    if (info.ok)
+      return {
+        name,
+        ...info.value.disk,
+        free: info.value.diskFreeBytes,
+        level: getDiskLevel(info.value),
+      };
     printNotice(`! ${name}: ${info.error}`);
     return [];
   });
@@ -31,7 +38,11 @@ async function showDiskUsage(flags: GlobalFlags): Promise<void> {
   const columns = [...STATE_DIRECTORIES, "free"];
   // A size is missing if measuring took too long, or if the node is of an earlier release.
   printTable(
-    ["NODE", ...columns.map((column) => column.toUpperCase())],
-    reports.map((row) => [row.name, ...columns.map((key) => formatSize(Reflect.get(row, key)))]),
+    ["NODE", ...columns.map((column) => column.toUpperCase()), "LEVEL"],
+    reports.map((row) => [
+      row.name,
+      ...columns.map((key) => formatSize(Reflect.get(row, key))),
+      row.level,
+    ]),
   );
 }

@@ -10,10 +10,11 @@ import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, promises as fs } from "node:fs";
 import { join } from "node:path";
 import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
+import { type DiskSpace } from "../../disk-policy.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
-import { requireRoom } from "../fs/disk-space.ts";
+import { measureDiskSpace, requireRoom } from "../fs/disk-space.ts";
 import { syncPath } from "../fs/replace-file.ts";
 import { afterFsyncDelay } from "../fs/slow-disk.ts";
 import { ImageError } from "../image/image-error.ts";
@@ -136,6 +137,10 @@ export class BlobStore {
         .then(transfer)
         .finally(() => fs.rm(directory, { recursive: true, force: true })),
     );
+  }
+
+  measureDisk(): DiskSpace {
+    return measureDiskSpace(this.#directory);
   }
 
   checkSpace(bytes: number): Promise<void> {

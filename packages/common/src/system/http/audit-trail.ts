@@ -30,6 +30,8 @@ export interface AuditTrailOptions {
 const FILE = "audit.log";
 /** Dry-run routes. They change nothing and are not logged. */
 const DRY_RUN: ReadonlySet<RouteName> = new Set(["skein-plan", "path-check"]);
+/** A node that is short of space repeats these on its own socket. They would displace all else. */
+const EVICTING: ReadonlySet<RouteName> = new Set(["machine-evict", "image-evict"]);
 /** Reads that are logged, because they reveal the key to the managers' disks. */
 const REVEALING: ReadonlySet<RouteName> = new Set(["swarm-unlock-key"]);
 
@@ -163,10 +165,12 @@ export function readAuditLog(stateDir: string, linesMax: number): readonly Audit
 
 function matchAuditedRoute(incoming: IncomingMessage): RouteMatch | undefined {
   const { method = "GET", url = "/" } = incoming;
-  if (getApiCaller(incoming.socket).kind === "manager") return undefined;
+  const { kind } = getApiCaller(incoming.socket);
+  if (kind === "manager") return undefined;
   const match = matchRoute(method, url.split("?", 1)[0] ?? "/");
   if (!match.ok) return undefined;
   const { name } = match.value.route;
+  if (kind === "socket" && EVICTING.has(name)) return undefined;
   const isRead = method === "GET" || method === "HEAD" || DRY_RUN.has(name);
   return isRead && !REVEALING.has(name) ? undefined : match.value;
 }

@@ -7,8 +7,10 @@ import { pipeline } from "node:stream/promises";
 import * as v from "valibot";
 import { API_RESPONSE_HEADERS } from "../../api/api-version.ts";
 import type { ImageRouteName } from "../../api/routes.ts";
+import { findEvictionNeed } from "../../disk-policy.ts";
 import { applyImageChanges } from "../../dockerfile/changes.ts";
 import { findMatchingTags } from "../../image/reference.ts";
+import { parseEvictionRequest } from "../http/eviction-request.ts";
 import { errorReply, json, type Reply, SENT_REPLY, writeProgress } from "../http/reply.ts";
 import type { RouteRequest } from "../http/router.ts";
 import { imageDigestReply } from "./distribution.ts";
@@ -51,6 +53,7 @@ const HANDLERS: Record<
   "image-tag": ["tag the image", tagImage],
   "image-remove": ["remove the image", removeImage],
   "image-prune": ["prune images", pruneImages],
+  "image-evict": ["evict images", evict],
   "image-pull": ["pull the image", pull],
   "image-push": ["push the image", push],
   "image-load": ["load the image", ({ store, body, report }) => loadImages(store, body, report)],
@@ -100,6 +103,13 @@ export async function serveImageRoute(
   }
   response.end();
   return SENT_REPLY;
+}
+
+async function evict({ store, query }: ImageRequest): Promise<object> {
+  const request = parseEvictionRequest(query);
+  const isSatisfied = () => !findEvictionNeed("images", store.files.measureDisk(), request);
+  if (!isSatisfied()) await store.evict(isSatisfied);
+  return {};
 }
 
 function toTransfer({ query, headers, report, signal }: ImageRequest): ImageTransferOptions {

@@ -34,6 +34,8 @@ export interface ImageStore {
   change(change: ImageChange): Promise<void>;
   /** Reads a blob of a stored image. A manager that lacks the blob fetches it first. */
   blob(digest: string): AsyncIterable<Uint8Array>;
+  /** Deletes what the disk policy may evict, until `isSatisfied`. */
+  evict(isSatisfied: () => boolean): Promise<void>;
 }
 
 /** Receives progress messages in Docker's format. */

@@ -15,12 +15,12 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
-import { type FileHandle, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { findShortage } from "../../disk-policy.ts";
 import type { RecordingSink } from "../../recording/recorder.ts";
+import { measureDiskSpace } from "../fs/disk-space.ts";
 
-/** Recording pauses while less is free on the disk. The last space belongs to the log and tasks. */
-const RECORDING_FREE_DISK_BYTES_MIN = 64 * 1024 * 1024;
 /** Bytes that may wait for a slow disk. After that the recording has a gap. */
 export const RECORDING_QUEUE_BYTES_MAX = 8 * 1024 * 1024;
 const SEGMENT_NAME = /^\d{10}\.segment$/;
@@ -144,8 +144,9 @@ export class DiskRingBuffer implements RecordingSink {
     // A new process keeps old segments for now: they may show why its predecessor exited.
     const oldBefore = isFirst ? 0 : Date.now() - this.#options.retentionMs;
     await this.#deleteWhile(file, (oldest) => oldest.writtenAt < oldBefore);
-    const { bavail, bsize } = await statfs(this.#options.directory);
-    if (bavail * bsize < RECORDING_FREE_DISK_BYTES_MIN) throw new Error("the disk is nearly full");
+    // The reserve belongs to the log and the tasks.
+    if (findShortage(measureDiskSpace(this.#options.directory), {}))
+      throw new Error("the disk is nearly full");
     const handle = await open(this.#path(file), WRITE, 0o600);
     this.#opened = { file, handle };
     return handle;

@@ -3,6 +3,7 @@
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import {
   DISK_CHECK,
+  EVICTION_CHECK,
   IDENTITY_CHECK,
   PART_CHECK,
   PATH_CHECKS,
@@ -195,6 +196,7 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
       ...faultProblems(node, IDENTITY_CHECK, "node-copied"),
       ...diskProblems(node, raft),
       ...faultProblems(node, DISK_CHECK, "disk-unmounted"),
+      ...faultProblems(node, EVICTION_CHECK, "volume-evicted"),
       ...faultProblems(node, PART_CHECK, "node-degraded"),
       ...PATH_CHECKS.flatMap((check) => faultProblems(node, check, "path-dead")),
       ...voteProblems(node, raft),

@@ -9,8 +9,8 @@ import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { Result } from "@skein/common/result";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { writeBackup } from "@skein/common/system/backup/backup-file";
-import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { requestLocalManager } from "@skein/common/system/image/manager-request";
 import type { BundleStore } from "../../bundles/bundle-store.ts";
 import {
@@ -110,7 +110,7 @@ export class ScheduledBackups {
     await deleteExpired();
     for (const { digest } of bundles.missing()) await bundles.fetch(digest);
     const archiveBytes = bundles.archives().reduce((sum, { bytes }) => sum + bytes, 0);
-    await checkRoom(directory, archiveBytes);
+    await requireRoom(directory, { bytes: archiveBytes });
     const key = await createSealedFileKey(readPassphrase(trust, plan));
     if (view.cluster === undefined) throw new Error("the cluster is still initializing");
     const { head, chunks } = unwrap(openClusterBackup(this.#deps, view.cluster, key));
@@ -149,14 +149,6 @@ export async function sendBackupReport(
     (response) => response.resume(),
     (error) => log.write("debug", "backup not reported yet", { reason: errorMessage(error) }),
   );
-}
-
-/** A backup must not fill the disk that the log and the tasks need. */
-async function checkRoom(directory: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await fs.statfs(directory);
-  const [free, needed] = [bavail * bsize, bytes + BUNDLE_DISK_RESERVE_BYTES];
-  if (free >= needed) return;
-  throw new Error(`${directory} has less than ${Math.ceil(needed / 2 ** 20)} MiB free`);
 }
 
 /** Like `--passphrase-file`, it uses the first line, so the same file opens the backup. */

@@ -144,11 +144,14 @@ async function readLayer<T>(
     if (getContainer(deps, container.taskId) === undefined) throw new Error("it was removed");
     return client.use(result);
   };
+  const releaseImage = deps.images.hold(() => [digest]);
   try {
     const layers = await deps.images.unpack(digest);
     return await deps.builder.readContainer({ action, upper, layers }, { ...client, signal, use });
   } catch (error) {
     throw toLayerError(request, error);
+  } finally {
+    releaseImage();
   }
 }
 

@@ -42,6 +42,7 @@ export async function withContainerFiles<T>(
   let root = await openRunningRoot(deps, container, directory);
   let scratch: string | undefined;
   const user = `copy-${process.hrtime.bigint()}`;
+  const releaseImage = deps.images.hold(() => [digest]);
   try {
     if (root === undefined) {
       await fs.mkdir(directory, { recursive: true });
@@ -52,6 +53,7 @@ export async function withContainerFiles<T>(
     const mounts = await listMounts(deps, container, { directory, user });
     return await use(new ContainerFiles({ source: `/proc/self/fd/${root}/.`, readOnly }, mounts));
   } finally {
+    releaseImage();
     if (root !== undefined) closeSync(root);
     if (scratch !== undefined) await removeTree(scratch);
     await deps.volumes.release(user);

@@ -5,14 +5,17 @@
  * Invariants:
  *   K1. At every instant, the task's directory or the copy's `_data` has all the files.
  *   K2. The ID follows from the volume, so a second attempt completes the same copy.
+ *   K3. An eviction first renames `copy.json` to `evicted.json`, so no crash keeps it unreported.
  */
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import { type AnonymousCopy, anonymousCopySchema } from "@skein/common/model/anonymous-copy";
-import { decodeJson } from "@skein/common/schema";
+import { EVICTION_CHECK, type MachineFault } from "@skein/common/model/machine-fault";
+import { decodeJson, SHORT_TEXT_MAX } from "@skein/common/schema";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { type EvictionSource } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
@@ -22,17 +25,21 @@ import {
   inspectEndedVolume,
   listAnonymousVolumes,
 } from "../mounts/anonymous-volumes.ts";
-import { selectSurplusCopy } from "./retention.ts";
+import { selectEvictedCopy, selectSurplusCopy } from "./retention.ts";
 import { flushFileSystem, INCOMING, setAside, type VolumeStore } from "./store.ts";
 
 export const ANONYMOUS = ".anonymous";
 const SWEEP_MS = 60_000;
+const EVICTED = "evicted.json";
+/** How long `status` reports an evicted copy. */
+const EVICTION_NOTICE_MS = 24 * 3_600_000;
 
 export class AnonymousCopies {
   readonly #store: VolumeStore;
   readonly #log: Log;
   readonly #root: string;
   readonly #copies = new Map<string, AnonymousCopy>();
+  readonly #evicted = new Map<string, AnonymousCopy>();
   /** The directories of tasks whose volumes could not be retired, as on a full disk. */
   readonly #failed = new Map<string, EndedTask | undefined>();
   readonly #timer = setInterval(() => this.sweep(), SWEEP_MS).unref();
@@ -83,6 +90,26 @@ export class AnonymousCopies {
     return this.#enqueue(() => this.#delete(id, "discarded"));
   }
 
+  toEvictionSource(): EvictionSource {
+    const evict: EvictionSource["evict"] = async (findNeed) => {
+      for (let need = findNeed(); need !== undefined; need = findNeed()) {
+        const copy = selectEvictedCopy(this.list(), need);
+        if (copy === undefined) return;
+        await this.#enqueue(() => this.#evict(copy));
+      }
+    };
+    return { kind: "anonymous-copies", directory: this.#root, evict };
+  }
+
+  faults(): readonly MachineFault[] {
+    if (this.#evicted.size === 0) return [];
+    const mounts = new Set([...this.#evicted.values()].map(({ mount }) => mount));
+    const problem = `for lack of disk space, it deleted data that ended tasks left in ${[...mounts].join(", ")}`;
+    const remedy =
+      "keep data in named volumes, which are never evicted; this notice ends after a day";
+    return [{ check: EVICTION_CHECK, problem: problem.slice(0, SHORT_TEXT_MAX), remedy }];
+  }
+
   /** Finds the copies on the disk, deletes the expired ones, and repeats what has failed. */
   async sweep(now = Date.now()): Promise<void> {
     await this.#enqueue(async () => {
@@ -102,10 +129,34 @@ export class AnonymousCopies {
   async #sweepCopy(id: string, now: number): Promise<void> {
     const place = join(this.#root, id);
     if (id.startsWith(INCOMING)) return removeTree(place);
+    if (existsSync(join(place, EVICTED))) return this.#sweepEvicted(id, now);
     const copy = this.#copies.get(id) ?? (await readCopy(place));
     if (copy === undefined) return;
     this.#copies.set(id, copy);
     if (now - copy.retiredAt > ANONYMOUS_RETENTION_MS) await this.#delete(id, "expired");
+  }
+
+  async #evict(copy: AnonymousCopy): Promise<void> {
+    // A command may have promoted or discarded it meanwhile.
+    if (!this.#copies.has(copy.id)) return;
+
+    const place = join(this.#root, copy.id);
+    await fs.rename(join(place, "copy.json"), join(place, EVICTED)); // K3
+    this.#copies.delete(copy.id);
+    this.#log.write("warn", "retired copy evicted", copy);
+    await this.#sweepEvicted(copy.id, Date.now());
+  }
+
+  async #sweepEvicted(id: string, now: number): Promise<void> {
+    const place = join(this.#root, id);
+    const notice = join(place, EVICTED);
+    const copy = decodeJson(anonymousCopySchema, await fs.readFile(notice, "utf8"));
+    if (copy !== undefined) this.#evicted.set(id, copy);
+    await removeTree(join(place, "_data"));
+    if (now - (await fs.stat(notice)).ctimeMs <= EVICTION_NOTICE_MS) return;
+
+    this.#evicted.delete(id);
+    await removeTree(place);
   }
 
   async #keep(path: string, ended: EndedTask | undefined): Promise<void> {

@@ -6,11 +6,12 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
+import { findShortage } from "@skein/common/disk-policy";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { createStubs } from "./attributes.ts";
 import { type Entry, quotePath } from "./entry.ts";
 import {
   findKind,
-  getFreeBytes,
   getHandlePath,
   getHandlesPathForChild,
   getPathIn,
@@ -134,7 +135,7 @@ class Application {
     }
     const { directory, reserveBytes } = this.#order;
     const checks = reserveBytes > 0 && this.#edits++ % EDITS_PER_CHECK === 0;
-    if (checks && getFreeBytes(directory) - EDITS_PER_CHECK * BLOCK_BYTES < reserveBytes)
+    if (checks && !hasRoom(directory, reserveBytes))
       throw new Error("the files do not fit on the disk beside its reserve; free space there");
     if (edit.kind === "resize") return fs.ftruncateSync(this.#open.fd, edit.size);
     const bytes = edit.kind === "write" ? edit.bytes : ZEROS.subarray(0, edit.length);
@@ -297,4 +298,10 @@ function move(directory: number, name: string, to: Buffer): void {
   if (mode !== undefined) fs.chmodSync(getPathIn(directory, name), 0o700);
   fs.renameSync(getPathIn(directory, name), to);
   if (mode !== undefined) fs.chmodSync(to, mode & 0o7777);
+}
+
+function hasRoom(directory: string, reserveBytes: number): boolean {
+  const space = measureDiskSpace(directory);
+  const lacksFiles = findShortage(space, { files: EDITS_PER_CHECK })?.files;
+  return !lacksFiles && space.freeBytes - EDITS_PER_CHECK * BLOCK_BYTES >= reserveBytes;
 }

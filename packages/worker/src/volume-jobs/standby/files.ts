@@ -5,9 +5,11 @@
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
+import { getFloor } from "@skein/common/disk-policy";
 import type { Log } from "@skein/common/io/log";
 import type { Result } from "@skein/common/result";
 import { removeTree } from "@skein/common/system/bundle/unpack";
+import { measureDiskSpace, requireRoom } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { INCOMING } from "../../engine/volumes/store.ts";
 import type { VolumeCopier } from "../copy/interfaces.ts";
@@ -21,8 +23,6 @@ export interface StandbyDeps {
   readonly nodeName: string;
   readonly bootId: string;
   readonly copier: VolumeCopier;
-  /** Snapshots leave this much of the disk free. */
-  readonly reserveBytes: number;
   readonly stallMs: number;
   readonly log: Log;
 }
@@ -63,13 +63,10 @@ export async function withTemporaryPath<Value>(
   }
 }
 
-/** Throws unless `bytes` fit beside the reserve. */
-export async function requireRoom(root: string, bytes: number, reserve: number): Promise<void> {
-  const { bavail, bsize } = await fs.statfs(root);
-  if (bavail * bsize >= bytes + reserve) return;
-  const [free, needed] = [bavail * bsize, bytes + reserve].map((n) => Math.ceil(n / 2 ** 20));
-  const cause = `the disk has ${free} MiB free, and needs ${needed} MiB including its reserve`;
-  throw new Error(`${cause}; free up space in ${root}`);
+/** Like `requireRoom`, for a transfer whose floor was set when it began. */
+export function requireRoomAbove(root: string, bytes: number, floor: number): Promise<void> {
+  const aboveUrgent = floor - getFloor(measureDiskSpace(root), "urgent").bytes;
+  return requireRoom(root, { bytes: bytes + aboveUrgent, priority: "urgent" });
 }
 
 /** Writes and syncs a new file. */
@@ -83,7 +80,7 @@ export async function saveFile(
     let room = 0;
     for await (const piece of pieces) {
       if (room < piece.length) {
-        await requireRoom(dirname(path), ROOM_CHECK_BYTES, reserveBytes);
+        await requireRoomAbove(dirname(path), ROOM_CHECK_BYTES, reserveBytes);
         room = ROOM_CHECK_BYTES;
       }
       room -= piece.length;

@@ -33,7 +33,7 @@ describe("a standby", () => {
 
   it("is read before a transfer that comes later", async () => {
     const { signal } = new AbortController();
-    const deps = { root, nodeName: "n", bootId: "b", copier, reserveBytes: 0, stallMs: 1 };
+    const deps = { root, nodeName: "n", bootId: "b", copier, stallMs: 1 };
     const standby = new Standby({ ...deps, log: silentLog }, "s", signal);
     await standby.save({
       ...EMPTY_STANDBY,
@@ -58,7 +58,7 @@ describe("a standby", () => {
 
   it("acknowledges no further snapshot if it cannot apply its patches", async () => {
     const [stallMs, { signal }] = [60_000, new AbortController()];
-    const deps = { root, nodeName: "n", bootId: "b", copier, reserveBytes: 0, stallMs };
+    const deps = { root, nodeName: "n", bootId: "b", copier, stallMs };
     const standby = new Standby({ ...deps, log: silentLog }, "s", signal);
     const snapshot = { takenAt: 1, pauseMs: 0, bytes: 0 };
     const queue = [{ sequence: 0, digest: "stuck", dataBytes: 0, snapshot }];

@@ -2,13 +2,13 @@
 import { createReadStream, existsSync, promises as fs } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { getThreshold } from "@skein/common/disk-policy";
+import { getFirstCopyPriority, getFloor, getUpdateFloor } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
-import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { measureDiskSpace, requireRoom } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import type { CopyOptions, PatchSummary } from "../copy/interfaces.ts";
 import { type MessageOf, StandbyRefusal, type TransferChannel } from "./channel.ts";
-import { createDirectory, requireRoom, saveFile, unwrap, withTemporaryPath } from "./files.ts";
+import { createDirectory, requireRoomAbove, saveFile, unwrap, withTemporaryPath } from "./files.ts";
 import {
   getHeldSequences,
   getNextSequence,
@@ -21,9 +21,6 @@ import {
 } from "./rules.ts";
 import type { Standby } from "./standby.ts";
 
-/** An automatic standby leaves this multiple of the space at which a disk counts as low. */
-const LOW_DISK_MARGIN = 1.25;
-
 /** What a patch is added to. */
 type Base = Pick<StandbyState, "files" | "queue">;
 
@@ -32,6 +29,7 @@ interface Receiver {
   readonly channel: TransferChannel;
   readonly transfer: Transfer;
   readonly options: CopyOptions;
+  /** What an update leaves free. */
   readonly reserveBytes: number;
 }
 
@@ -60,8 +58,7 @@ export async function receivePatch(
   const sequences = getHeldSequences(standby.state);
   await channel.send({ kind: "ready", plan, sequence: getNextSequence(standby.state), sequences });
   if (plan === "skip") return { kind: "stored" };
-  const lowBytes = offer.automatic ? getThreshold(measureDiskSpace(deps.root), "low").bytes : 0;
-  const reserveBytes = Math.max(deps.reserveBytes, LOW_DISK_MARGIN * lowBytes);
+  const reserveBytes = getUpdateFloor(measureDiskSpace(deps.root));
   const receiver = {
     standby,
     channel,
@@ -86,10 +83,15 @@ export async function receivePatch(
 
 /** An empty standby has nothing to lose, so the patch is applied as it arrives. */
 async function seed(receiver: Receiver): Promise<void> {
-  const { standby, channel, transfer, options, reserveBytes } = receiver;
+  const { standby, channel, transfer, options } = receiver;
   const { root, copier } = standby.deps;
+  const space = measureDiskSpace(root);
+  const bytes = transfer.offer.automatic?.seedBytes ?? 0;
+  const priority = getFirstCopyPriority(space, bytes);
+  const reserveBytes = getFloor(space, priority).bytes;
+
   // Each attempt would otherwise fill the disk up to the reserve.
-  await requireRoom(root, transfer.offer.automatic?.seedBytes ?? 0, reserveBytes);
+  await requireRoom(root, { bytes, priority });
   await withTemporaryPath(root, async (path) => {
     await fs.mkdir(path, { mode: 0o700 });
     const input = Readable.from(channel.readFile(), { objectMode: false });
@@ -108,7 +110,7 @@ async function seed(receiver: Receiver): Promise<void> {
 function sendIndex({ standby, channel, options, reserveBytes }: Receiver): Promise<Base> {
   const { root, copier } = standby.deps;
   return withTemporaryPath(root, async (index) => {
-    await requireRoom(root, 0, reserveBytes);
+    await requireRoomAbove(root, 0, reserveBytes);
     const { digest } = unwrap(await copier.buildIndex(standby.data, index, options));
     const { files, queue, limitation, isInstalling } = standby.state;
     const isWhole = queue.length === 0 && isInstalling === undefined;
@@ -130,7 +132,7 @@ function enqueue(receiver: Receiver, { files, queue }: Base): Promise<void> {
     const patch = await readCommit(receiver, summary, (queue.at(-1) ?? files).digest);
     const content = { files, queue: [...queue, patch] };
     const growthBytes = content.queue.reduce((sum, { dataBytes }) => sum + dataBytes, 0);
-    await requireRoom(root, growthBytes, reserveBytes);
+    await requireRoomAbove(root, growthBytes, reserveBytes);
     await fs.rename(path, standby.getPatchPath(patch.sequence));
     await syncPath(standby.directory);
     await standby.save(recordTransfer(standby.state, transfer, content));

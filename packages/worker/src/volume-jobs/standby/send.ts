@@ -14,18 +14,19 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { NODE_FREE_BYTES_MIN } from "@skein/common/disk-policy";
+import { getUpdateFloor, NODE_FREE_BYTES_MIN } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { NodeId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { dialLinkStream } from "@skein/common/system/link/link-duplex";
 import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
 import type { JobContext, VolumeWriters } from "../interfaces.ts";
 import { StandbyRefusal, TransferChannel } from "./channel.ts";
 import {
   joinId,
-  requireRoom,
+  requireRoomAbove,
   type StandbyDeps,
   saveFile,
   unwrap,
@@ -73,11 +74,13 @@ export async function sendPatch(
   job: Job,
   { signal, onProgress }: JobContext,
 ): Promise<VolumeJobResult> {
-  const reserveBytes = job.mode === "snapshot" ? deps.reserveBytes : NODE_FREE_BYTES_MIN;
   await requireSources(deps, job);
   const sequences = await readSequences(deps, job);
   if (isOutdated(sequences, job.sequences)) return OUTDATED; // B8
-  await requireRoom(deps.root, 0, reserveBytes);
+  // A move may be the remedy for this disk.
+  const reserveBytes =
+    job.mode === "snapshot" ? getUpdateFloor(measureDiskSpace(deps.root)) : NODE_FREE_BYTES_MIN;
+  await requireRoomAbove(deps.root, 0, reserveBytes);
   const channel = await connect(deps, job, signal);
   if (!(channel instanceof TransferChannel)) return channel;
   const cancel = (): void => channel.close(signal.reason);

@@ -15,6 +15,7 @@ import { dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Snapshot } from "@skein/common/model/volume-set";
 import { decodeJson } from "@skein/common/schema";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
 import { flushFileSystem } from "../../engine/volumes/store.ts";
@@ -22,7 +23,6 @@ import type { CopyOptions } from "../copy/interfaces.ts";
 import {
   createDirectory,
   joinId,
-  requireRoom,
   type StandbyDeps,
   unwrap,
   withTemporaryPath,
@@ -152,12 +152,12 @@ export class Standby {
   }
 
   async fill(write: (directory: string) => Promise<Snapshot>): Promise<Snapshot> {
-    const { root, reserveBytes } = this.deps;
+    const { root } = this.deps;
     if (this.state.last !== undefined) throw new Error("the standby has snapshots of its own");
     await this.waitForReaders(this.#closed);
     await this.remove();
     await createDirectory(root, root);
-    await requireRoom(root, 0, reserveBytes);
+    await requireRoom(root);
     return withTemporaryPath(root, async (path) => {
       await fs.mkdir(path, { mode: 0o700 });
       const snapshot = await write(path);
