@@ -6,6 +6,7 @@ import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { mounting } from "../cluster.test.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
 import { planDiscard, planMove, planPromote } from "./requests.ts";
+import { RANKS, rankStandbyCandidate, type StandbyCandidate } from "./standby-rank.ts";
 
 const DAY = 24 * 60 * MINUTE;
 const STAY = { "skein.placement.volumes": "stay" };
@@ -94,4 +95,30 @@ describe("an unused standby (S5)", () => {
     cluster.ask(planPromote(cluster.context, DATA, { isOwnerOff: true }));
     expect(cluster.work().set().owner?.nodeId).to.equal("w2");
   });
+});
+
+describe("the rank of a standby's node", () => {
+  const healthy: StandbyCandidate = {
+    isOwner: false,
+    isHolder: false,
+    isFailing: false,
+    hasOffsiteBackups: false,
+    isPromotable: true,
+  };
+  const failingHolder = { isFailing: true, isHolder: true };
+  const cases: readonly [string, Partial<StandbyCandidate>, keyof typeof RANKS][] = [
+    ["a failing node with the last copy", failingHolder, "owner"],
+    ["the same with backups", { ...failingHolder, hasOffsiteBackups: true }, "failing"],
+    ["a failing owner", { ...failingHolder, isOwner: true }, "failing"],
+    ["a failing node without a snapshot", { isFailing: true }, "failing"],
+    ["the owner", { isOwner: true, isPromotable: false }, "owner"],
+    ["a node that the service cannot use", { isPromotable: false }, "elsewhere"],
+    ["the standby's healthy node", { isHolder: true }, "allowed"],
+    ["any other node", {}, "allowed"],
+  ];
+  for (const [name, candidate, rank] of cases) {
+    it(`is "${rank}" for ${name}`, () => {
+      expect(rankStandbyCandidate({ ...healthy, ...candidate })).to.equal(RANKS[rank]);
+    });
+  }
 });

@@ -27,6 +27,7 @@ import {
   type SetStep,
   toPlace,
 } from "./rows.ts";
+import { RANKS, rankStandbyCandidate } from "./standby-rank.ts";
 import { explainUnmetConstraint, listNodesByLoad } from "./targets.ts";
 
 /** How long a standby's node may be down before it is replaced. A reboot must copy nothing. */
@@ -39,9 +40,6 @@ const STANDBY_FAILURES_MAX = 2;
 const AVOID_MS_FIRST = 3_600_000;
 const AVOID_MS_MAX = 86_400_000;
 
-/** Lower is better. `allowed`: the set could be promoted there as it is. */
-const RANKS = { allowed: 0, elsewhere: 1, owner: 2, failing: 3, unusable: 4 } as const;
-
 export function isSetSound(view: ClusterView, set: VolumeSet): boolean {
   return isPlaceReady(view, set.owner) && findSetFault(view, set) === undefined;
 }
@@ -49,9 +47,15 @@ export function isSetSound(view: ClusterView, set: VolumeSet): boolean {
 export function stepStandbys(context: ControllerContext, before: VolumeSet): SetStep {
   const { view, wall } = context;
   const set = dropLostCopies(view, before);
+
+  // S5. While the owner's copy is in doubt, any standby may hold the last of the data.
   if (!isSetSound(view, set)) return { set };
+
   if (isSetScheduled(view, set)) return placeStandby(context, set);
+
+  // Nothing asks for snapshots, and the standby holds none.
   if (set.standby && !set.standby.snapshot) return { set: retireStandbys(set, wall, "discard") };
+
   // S5. It stays in its field, so that a schedule that returns sends only the changes.
   return { set: replaceNextStandby(set, wall) };
 }
@@ -95,30 +99,32 @@ function rankStandbyNode(
   waits: number[],
 ): number {
   if (node === undefined || !runsVolumeJobs(node)) return RANKS.unusable;
+
   if (node.status.state === "down") {
     const limitMs = set.snapshotFailure ? STANDBY_MISSED_MS_MAX : STANDBY_DOWN_MS_MAX;
     const leftMs = (node.status.since ?? 0) + limitMs - now;
     if (leftMs <= 0) return RANKS.unusable;
     waits.push(leftMs);
   }
+
   const { at = 0, count = 0 } = set.standbyFailures?.[node.id] ?? {};
   const leftMs = at + getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX) - wall;
   const isHolder = node.id === set.standby?.nodeId && set.standby.snapshot !== undefined;
   // The standby's own node must take a snapshot first, or it would end its successor's first copy.
   const isFailing = count >= STANDBY_FAILURES_MAX && (leftMs > 0 || isHolder);
   if (isFailing && leftMs > 0) waits.push(leftMs);
-  const isOwner = node.id === set.owner?.nodeId;
-  if (isFailing || node.description.diskFull) {
-    // Without backups, an old snapshot on another disk is worth more than a new one on the owner's.
-    const isLastCopy = !isOwner && isHolder && !getOffsitePlan(view);
-    return isLastCopy ? RANKS.owner : RANKS.failing;
-  }
-  if (isOwner) return RANKS.owner;
-  const isTaken = set.volumes.some((name) => {
+
+  const hasOwnCopy = set.volumes.some((name) => {
     const copy = view.volumes.get(volumeCopyKey(name, node.id));
     return copy !== undefined && isCopyWanted(copy);
   });
-  return isTaken || explainBarred(view, set, node) ? RANKS.elsewhere : RANKS.allowed;
+  return rankStandbyCandidate({
+    isOwner: node.id === set.owner?.nodeId,
+    isHolder,
+    isFailing: isFailing || node.description.diskFull === true,
+    hasOffsiteBackups: getOffsitePlan(view) !== undefined,
+    isPromotable: !hasOwnCopy && !explainBarred(view, set, node),
+  });
 }
 
 /** Why a promotion would be refused, with the remedy on a second line. */
@@ -148,20 +154,27 @@ function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {
   const rankNode = (node: Node | undefined): number => rankStandbyNode(context, set, node, waits);
   const rank = (one: Standby | undefined): number => rankNode(one && view.nodes.get(one.nodeId));
   const [current, next] = [rank(set.standby), rank(set.nextStandby)];
-  const best =
-    Math.min(current, next) === RANKS.allowed
-      ? undefined
-      : listNodesByLoad(view)
-          .filter((node) => rankNode(node) < Math.min(current, next))
-          .toSorted((a, b) => rankNode(a) - rankNode(b))[0];
-  const wait = waits.length > 0 && { waitMs: Math.min(...waits) };
-  const added = best && { id: newId(), ...toPlace(best) };
-  if (added === undefined && (set.nextStandby === undefined || next < current))
-    return { set, ...wait };
+  const bestRank = Math.min(current, next);
+  const [better] = (bestRank === RANKS.allowed ? [] : listNodesByLoad(view))
+    .filter((node) => rankNode(node) < bestRank)
+    .toSorted((a, b) => rankNode(a) - rankNode(b));
+
+  // No node is better, and a successor, if there is one, is still worth its first copy.
+  const isSuccessorUseless = set.nextStandby !== undefined && next >= current;
+  if (better === undefined && !isSuccessorUseless) {
+    return { set, ...(waits.length > 0 && { waitMs: Math.min(...waits) }) };
+  }
+
+  // The standby is as well placed as its successor again, so the successor goes.
   const base = requestCapture(interruptJobs(set));
-  if (added !== undefined && set.standby?.snapshot === undefined) {
+  if (better === undefined) return { set: replaceNextStandby(base, wall) };
+
+  // A standby without a snapshot holds nothing, and is replaced at once.
+  const added = { id: newId(), ...toPlace(better) };
+  if (set.standby?.snapshot === undefined) {
     return { set: { ...retireStandbys(base, wall, "discard"), standby: added } };
   }
+
   // The old standby stays until its successor has a snapshot (S5, results.ts).
   return { set: replaceNextStandby(base, wall, added) };
 }
