@@ -5,6 +5,8 @@ import type { BuildContextSource } from "./context.ts";
 
 export interface ImageBuildOptions extends BuildContextSource {
   readonly tags: readonly string[];
+  /** Skein chose the name for a deploy, so the cluster may evict the image afterwards. */
+  readonly isTransient?: boolean;
   readonly args?: Readonly<Record<string, string>>;
   readonly labels?: Readonly<Record<string, string>>;
   readonly secrets?: ReadonlyMap<string, Uint8Array>;
@@ -28,6 +30,7 @@ export function buildImageBuildPath(build: ImageBuildOptions, remote = ""): stri
     platform: build.platform ?? "",
     nocache: build.noCache ? "1" : "0",
     pull: build.pull ? "1" : "0",
+    ...(build.isTransient && { transient: "1" }),
   });
   for (const tag of build.tags) query.append("t", tag);
   for (const host of build.hosts ?? []) query.append("extrahosts", host);

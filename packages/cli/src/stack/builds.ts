@@ -31,7 +31,9 @@ export function readStackBuilds(project: Project, stack: string): StackBuilds {
     const service = new ComposeField(findings, `services.${key}`, tree);
     if (service.at("build").isAbsent) continue;
     const image = service.at("image").text() ?? toImageName(`${stack}-${key}`);
-    builds.set(key, readBuild(service.at("build"), image, project));
+    const build = readBuild(service.at("build"), image, project);
+    const isTransient = service.at("image").isAbsent && build.tags.length === 1;
+    builds.set(key, { ...build, isTransient });
   }
   return { builds: orderBuilds(builds, mapAt(project.tree, "services")), findings };
 }

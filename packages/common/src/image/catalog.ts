@@ -32,10 +32,10 @@ type Stamp = Pick<Image, "version" | "createdAt" | "updatedAt">;
 
 export function planImageChange(
   catalog: ImageCatalog,
-  change: Exclude<ImageChange, { action: "configure" }>,
+  change: Exclude<ImageChange, { action: "configure" | "evict" }>,
   stamp: Stamp,
 ): Planned {
-  if (change.action === "put") return planPut(catalog, change.image, stamp);
+  if (change.action === "put") return planPut(catalog, change, stamp);
   const found = catalog.images.find(({ id }) => id === change.id);
   if (found === undefined) return ok({ put: [], remove: [] });
   const rest = withoutNames(found, change.names, stamp);
@@ -47,8 +47,14 @@ export function planImageChange(
   return fail({ code: "image-in-use", message });
 }
 
-function planPut({ images, usersOf }: ImageCatalog, content: ImageContent, stamp: Stamp): Planned {
+function planPut(
+  { images, usersOf }: ImageCatalog,
+  { image: content, isTransient }: Extract<ImageChange, { action: "put" }>,
+  stamp: Stamp,
+): Planned {
   const found = images.find(({ id }) => id === content.id);
+  // An image that a user has ever stored, tagged or pushed is the user's.
+  const [ownName] = isTransient && (found === undefined || found.transient) ? content.names : [];
   const row: Image = {
     ...stamp,
     id: content.id,
@@ -57,6 +63,7 @@ function planPut({ images, usersOf }: ImageCatalog, content: ImageContent, stamp
     origins: union(found?.origins, content.origins, String).slice(-IMAGE_NAMES_MAX),
     variants: union(found?.variants, content.variants, ({ platform }) => platform),
     blobs: union(found?.blobs, content.blobs, ({ digest }) => digest),
+    ...(ownName && { transient: { name: ownName, at: stamp.updatedAt } }),
   };
   const others = images.filter((image) => image !== found);
   const expired = new Set(

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { ClusterId } from "../ids.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { apiClientSchema } from "./client.ts";
-import { registrySettingsSchema } from "./image.ts";
+import { evictionSchema, registrySettingsSchema } from "./image.ts";
 import { HEARTBEAT_MS_DEFAULT } from "./limits.ts";
 import { removedNodeSchema, trustSchema } from "./trust.ts";
 
@@ -73,6 +73,8 @@ export const clusterSchema = v.object({
   removed: v.exactOptional(v.array(removedNodeSchema)),
   /** How managers reach the registries of images. */
   registries: v.exactOptional(registrySettingsSchema),
+  /** The source of an eviction's event. */
+  lastEviction: v.exactOptional(evictionSchema),
   /** Clients that may use the API over TCP, sorted by id. */
   clients: v.exactOptional(v.array(apiClientSchema)),
 });

@@ -125,6 +125,8 @@ export const FEATURES = {
   trials: 16,
   /** The outcome of a stack's revision, and the return of a failed one. */
   releaseOutcomes: 16,
+  /** An image's `transient`, and the eviction of images and bundle versions. */
+  eviction: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,6 +1,7 @@
 /** A container image in a store: its blobs, its platforms and the names that point to it. */
 import * as v from "valibot";
-import { count, type Decoded, shortText, variant } from "../schema.ts";
+import type { BundleId } from "../ids.ts";
+import { count, type Decoded, id, shortText, variant } from "../schema.ts";
 import { IMAGE_NAMES_MAX } from "./limits.ts";
 
 /**
@@ -55,6 +56,8 @@ export const imageSchema = v.object({
   version: count,
   createdAt: count,
   updatedAt: count,
+  /** Only deploys have stored it, the last one under this name and at this wall time. */
+  transient: v.exactOptional(v.object({ name: shortText, at: count })),
 });
 export type Image = Decoded<typeof imageSchema>;
 
@@ -77,11 +80,26 @@ export const NO_REGISTRY_SETTINGS: RegistrySettings = {
   authorities: [],
 };
 
+/** An image or a bundle's version, stored at the time `at`, that `node` has no room for. */
+export const evictionSchema = v.object({
+  action: v.literal("evict"),
+  id: sha256Schema,
+  bundle: v.exactOptional(id<BundleId>()),
+  name: shortText,
+  at: count,
+  node: shortText,
+});
+
 export const imageChangeSchema = variant("action", [
   /** Adds an image, or names and platforms to a known one. Other images lose these names. */
-  v.object({ action: v.literal("put"), image: contentSchema }),
+  v.object({
+    action: v.literal("put"),
+    image: contentSchema,
+    isTransient: v.exactOptional(v.literal(true)),
+  }),
   /** Takes `names` from the image, and removes it if it has none left and `keep` is false. */
   v.object({ action: v.literal("remove"), id: sha256Schema, names, keep: v.boolean() }),
   v.object({ action: v.literal("configure"), registries: registrySettingsSchema }),
+  evictionSchema,
 ]);
 export type ImageChange = Decoded<typeof imageChangeSchema>;

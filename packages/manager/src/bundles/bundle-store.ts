@@ -9,6 +9,8 @@ import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
+import type { Bundle } from "@skein/common/model/bundle";
+import type { Image } from "@skein/common/model/image";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count } from "@skein/common/schema";
@@ -17,12 +19,13 @@ import { BlobStore } from "@skein/common/system/bundle/blob-store";
 import type { BlobInfo } from "@skein/common/system/bundle/pack";
 import type { LayerPeer } from "@skein/common/system/image/layer-source";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
+import { pollUntil } from "@skein/common/system/poll";
 import { decode, encode } from "@skein/common/wire/codec";
 import * as v from "valibot";
 import type { Manager } from "../manager.ts";
 import type { RaftConfiguration } from "../raft/protocol.ts";
 import { computeQuorumValue } from "../raft/quorum.ts";
-import type { ClusterView } from "../store/view.ts";
+import type { ClusterView, RowChange } from "../store/view.ts";
 import { findMissingBundles, findUnusedArchives, type MissingBundle } from "./archive-diff.ts";
 import { LayerFetchTree } from "./fetch-tree.ts";
 
@@ -36,6 +39,10 @@ const BUNDLE_SYNC_INTERVAL_MS = 60_000;
 const BUNDLE_RETRY_MS = 5000;
 /** Timeout for asking a manager whether it has an archive. No response counts as no. */
 const BUNDLE_QUERY_TIMEOUT_MS = 2000;
+/** How long an archive is safe from eviction after each query, unless its row arrives earlier. */
+const PROMISE_MS = { keep: BUNDLE_UNREFERENCED_TTL_MS, have: 30_000 } as const;
+/** How long an eviction waits for backups to end. */
+const BACKUP_WAIT = { timeoutMs: 30_000, intervalMs: 100 } as const;
 
 /** The reply to `keep`. It confirms that the archive is complete and durable. */
 export const archiveAckSchema = v.object({ bytes: count });
@@ -58,7 +65,7 @@ type State = "idle" | "syncing" | "syncing-dirty" | "closed";
 /** The methods that the API uses. */
 export type BundleBackend = Pick<
   BundleStore,
-  "receive" | "awaitMajority" | "missing" | "archives" | "read"
+  "receive" | "awaitMajority" | "missing" | "archives" | "read" | "deleteUnused" | "pauseEviction"
 >;
 
 export class BundleStore {
@@ -67,6 +74,8 @@ export class BundleStore {
    * When each archive was last requested. The store may be about to refer to a requested archive.
    */
   readonly #requestedAt = new Map<string, number>();
+  /** Until when each archive waits for the row that will refer to it. */
+  readonly #promised = new Map<string, number>();
   readonly #fetching = new Map<string, Promise<string | undefined>>();
   readonly #tree = new LayerFetchTree();
   /**
@@ -75,6 +84,7 @@ export class BundleStore {
   readonly #since: number;
   #timer: NodeJS.Timeout | undefined;
   #state: State = "idle";
+  #pauses = 0;
 
   constructor(deps: BundleStoreDeps) {
     this.#deps = deps;
@@ -110,6 +120,35 @@ export class BundleStore {
     else if (this.#state === "syncing") this.#state = "syncing-dirty";
   }
 
+  /** Ends the promises that this row has fulfilled. */
+  rowChanged({ before, after }: RowChange): void {
+    const [old, row] = [before, after] as readonly (Partial<Image & Bundle> | undefined)[];
+    const isUntagged = (row?.names?.length ?? 0) < (old?.names?.length ?? 0);
+    const stored = isUntagged ? [] : (row?.blobs ?? row?.versions?.slice(0, 1) ?? []);
+    for (const { digest } of stored) this.#promised.delete(digest);
+  }
+
+  /** For a backup, which reads or links the archives. Call the result once to resume. */
+  pauseEviction(): () => void {
+    this.#pauses += 1;
+    return () => {
+      this.#pauses -= 1;
+    };
+  }
+
+  /** Deletes unused archives without their grace period, except those of transfers in progress. */
+  async deleteUnused(): Promise<void> {
+    const { files, clock, isCurrent } = this.#deps;
+    const isResumed = await pollUntil(async () => this.#pauses === 0, BACKUP_WAIT);
+    if (!isResumed) throw new Error("a backup is reading them");
+    if (!(await isCurrent())) throw new Error("the cluster has no leader");
+
+    await this.#deleteArchives((digest) => {
+      const isPromised = clock.now() < (this.#promised.get(digest) ?? 0);
+      return this.#pauses === 0 && !isPromised && !files.isHeld(digest);
+    });
+  }
+
   close(): void {
     clearTimeout(this.#timer);
     this.#state = "closed";
@@ -133,7 +172,7 @@ export class BundleStore {
     const { addresses, ...members } = configuration();
     const held = new Map<RaftId, number>();
     const errors: string[] = [];
-    this.#touch(digest);
+    this.#promise(digest, mode);
     return new Promise((resolve) => {
       const ids = Object.keys(addresses).map(raftId);
       let open = ids.length;
@@ -169,8 +208,8 @@ export class BundleStore {
     const keep = query.get("keep") ?? query.get("have");
     if (keep !== null) {
       if (peer.role !== "manager") return "only managers may query stored archives";
-      this.#touch(keep);
       const mayFetch = query.has("keep");
+      this.#promise(keep, mayFetch ? "keep" : "have");
       if (!files.sizes.has(keep) && !mayFetch) return "archive not found";
       return {
         opened: (link) => void this.#acknowledge(link, keep),
@@ -292,6 +331,12 @@ export class BundleStore {
     this.#requestedAt.set(digest, this.#deps.clock.now());
   }
 
+  #promise(digest: string, mode: "keep" | "have"): void {
+    const until = this.#deps.clock.now() + PROMISE_MS[mode];
+    this.#promised.set(digest, Math.max(until, this.#promised.get(digest) ?? 0));
+    this.#touch(digest);
+  }
+
   /** Fetches missing archives and deletes unused ones. Repeats if the store changed meanwhile. */
   async #sync(): Promise<void> {
     this.#state = "syncing";
@@ -323,7 +368,7 @@ export class BundleStore {
 
   /** Deletes unused archives. This needs a current view, as a stale one may lack a new row. */
   async #sweep(): Promise<void> {
-    const { files, view, isCurrent, log, clock } = this.#deps;
+    const { files, view, isCurrent, clock } = this.#deps;
     const isOld = (digest: string): boolean => {
       // The store refers to an image's first layers only once its last layer has arrived.
       if (files.mayBeNeeded(digest) || this.#fetching.size > 0) return false;
@@ -331,12 +376,21 @@ export class BundleStore {
       return clock.now() - requestedAt > BUNDLE_UNREFERENCED_TTL_MS;
     };
     if (!findUnusedArchives(view, files.sizes).some(isOld) || !(await isCurrent())) return;
-    for (const digest of findUnusedArchives(view, files.sizes)) {
-      if (!isOld(digest)) continue;
-      await files.remove(digest);
-      this.#requestedAt.delete(digest);
-      log.write("info", "deleted an unused archive", { digest });
-    }
+    await this.#deleteArchives(isOld);
+  }
+
+  /** Decides on all at once, because a row may arrive while a file is being deleted. */
+  async #deleteArchives(mayDelete: (digest: string) => boolean): Promise<void> {
+    const { files, view, log } = this.#deps;
+    const deletions = findUnusedArchives(view, files.sizes)
+      .filter(mayDelete)
+      .map(async (digest) => {
+        this.#requestedAt.delete(digest);
+        this.#promised.delete(digest);
+        await files.remove(digest);
+        log.write("info", "deleted an unused archive", { digest });
+      });
+    await Promise.all(deletions);
   }
 }
 
@@ -364,7 +418,9 @@ export async function openBundleStore(
     isCurrent: () => new Promise((resolve) => manager.linearize(({ ok }) => resolve(ok))),
   });
   manager.store.onChange((changes) => {
-    if (changes.some(({ table }) => table === "bundle" || table === "image")) store.changed();
+    const rows = changes.filter(({ table }) => table === "bundle" || table === "image");
+    for (const row of rows) store.rowChanged(row);
+    if (rows.length > 0) store.changed();
   });
   store.changed();
   return store;

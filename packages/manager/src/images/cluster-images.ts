@@ -61,10 +61,11 @@ export class ClusterImageStore implements ImageStore {
       const replicated = await this.#bundles.awaitMajority(digest, "keep");
       if (!replicated.ok) throw new ImageError(503, `only ${replicated.error}`);
     });
+    // Until every manager knows the mark, an image counts as the user's.
+    const isMarkKnown = hasFeature(this.#manager.view.cluster, "eviction");
+    const body = JSON.stringify(isMarkKnown ? change : { ...change, isTransient: undefined });
     // The API forwards the change to the leader, and retries it safely if the leader changes.
-    (
-      await requestLocalManager(this.#apiSocket, "/skein/v1/images", [JSON.stringify(change)])
-    ).resume();
+    (await requestLocalManager(this.#apiSocket, "/skein/v1/images", [body])).resume();
   }
 
   async *blob(digest: string): AsyncGenerator<Uint8Array> {

@@ -102,6 +102,8 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ],
   ["releaseOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
   ["releaseOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
+  ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],
+  ["eviction", (command) => command.kind === "change-images" && "isTransient" in command.change],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],
   ["unconfined", serviceField(({ task }) => task.process.rights?.unconfined === true)],
   ["heldChanges", (command) => isServiceWrite(command) && command.run !== undefined],

@@ -135,7 +135,9 @@ function slotFaults(view: ClusterView): readonly string[] {
 function bundleFaults(view: ClusterView): readonly string[] {
   const live = view.services.list().filter(({ removed }) => removed !== true);
   const missing = live.flatMap((service) => {
-    const specs = [service.spec, ...(service.history ?? []).map(({ spec }) => spec)];
+    const history = (service.history ?? []).map(({ spec }) => spec);
+    // An eviction leaves only the previous spec's.
+    const specs = [service.spec, ...history.slice(0, view.cluster?.lastEviction ? 1 : undefined)];
     const isMissing = specs.some((spec) => !checkBundleExists(view, spec).ok);
     return isMissing ? [`service ${service.id} runs in a bundle that is not kept`] : [];
   });

@@ -1,6 +1,8 @@
 /** For tests only: random commands about bundles and images, and services that run in them. */
 import { bundleId, serviceId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Command } from "./command.ts";
+import { listUnneeded } from "./evictable.ts";
 import type { Draw } from "./random-draw.testing.ts";
 import { TRUST_MAKERS } from "./random-trust.testing.ts";
 import { serviceSpec } from "./testing.ts";
@@ -32,10 +34,15 @@ function putBundle(_view: ClusterView, { a, b, flag }: Draw): Command {
   };
 }
 
-function changeImages(_view: ClusterView, { a, b, flag }: Draw): Command {
+function changeImages(view: ClusterView, { a, b, flag }: Draw): Command {
   const kind = "change-images";
   const id = digest(b);
   const names = [`app:v${a % 2}`];
+  const mayEvict = hasFeature(view.cluster, "eviction");
+  const unneeded = listUnneeded(view).at(flag ? 0 : -1);
+  if (mayEvict && unneeded && b % 2 === 0) {
+    return { kind, change: { action: "evict", ...unneeded, node: "m1" } };
+  }
   if (a % 8 === 7)
     return {
       kind,
@@ -49,7 +56,11 @@ function changeImages(_view: ClusterView, { a, b, flag }: Draw): Command {
     { platform: flag ? "linux/arm64" : "linux/amd64", manifest: id, config: id, bytes: b },
   ];
   const blobs = [{ mediaType: "", digest: digest(a), size: b === 22 ? 2 ** 40 : b }];
-  return { kind, change: { action: "put", image: { id, names, origins: [], variants, blobs } } };
+  const image = { id, names, origins: [], variants, blobs };
+  return {
+    kind,
+    change: { action: "put", image, ...(mayEvict && a % 5 > 0 && { isTransient: true }) },
+  };
 }
 
 /** Creates or updates a service that runs a bundle version, usually an existing version. */

@@ -13,6 +13,7 @@ export interface BuildRequest {
   readonly options: BuildOptions;
   readonly isQuiet: boolean;
   readonly isBuildKit: boolean;
+  readonly isTransient: boolean;
   readonly pulls: boolean;
   /** Parameters that were given and have no effect. */
   readonly ignored: readonly string[];
@@ -67,6 +68,7 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
     },
     isQuiet: isSet("q"),
     isBuildKit: text("version") === "2",
+    isTransient: isSet("transient"),
     pulls: isSet("pull"),
     ignored: IGNORED.split(" ").filter(isSet),
     authFor: (image) => {

@@ -237,6 +237,7 @@ export class ImageBuilder {
         ...built,
         config: Buffer.from(built.config),
         names: options.names,
+        isTransient: build.isTransient,
       });
     } finally {
       this.#builds.delete(build);

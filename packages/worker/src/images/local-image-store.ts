@@ -58,6 +58,7 @@ export class LocalImageStore implements ImageStore {
   }
 
   async change(change: ImageChange): Promise<void> {
+    if (change.action === "evict") throw new ImageError(400, "only a cluster evicts images");
     const state =
       change.action === "configure"
         ? { ...this.#state, registries: change.registries }
@@ -81,12 +82,7 @@ export class LocalImageStore implements ImageStore {
     }
   }
 
-  /** Users put these images here, so only blobs without an image go. */
-  evict(): Promise<void> {
-    return this.sweep();
-  }
-
-  #imagesAfter(change: Exclude<ImageChange, { action: "configure" }>) {
+  #imagesAfter(change: Exclude<ImageChange, { action: "configure" | "evict" }>) {
     if (
       change.action === "put" &&
       !change.image.blobs.every(({ digest }) => this.files.sizes.has(digest))

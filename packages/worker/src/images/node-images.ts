@@ -37,6 +37,8 @@ export interface NewImage {
   readonly layers: readonly (StoredLayer | { readonly file: string })[];
   /** May be empty. The image can then be found only by its id. */
   readonly names: readonly string[];
+  /** It was built for a deploy, so the cluster may evict it afterwards. */
+  readonly isTransient?: boolean;
 }
 
 export interface ImagePullOptions {

@@ -49,11 +49,11 @@ const SENT_LAYERS = new Set<string>();
 export function openNodeImageService(options: NodeImageServiceOptions): NodeImageService {
   const { stateDir, cluster, log } = options;
   const layers = openLayers(options);
-  const client = async (): Promise<ImageClient> => {
+  const client = async (isTransient?: boolean): Promise<ImageClient> => {
     const socket = cluster?.managerSocket();
     return socket === undefined
       ? createLocalImageClient(await openStore(stateDir))
-      : createManagerImageClient(socket);
+      : createManagerImageClient(socket, isTransient);
   };
   async function* fetch(digest: string, viaPeer = false): AsyncGenerator<Uint8Array> {
     const own = await openStore(stateDir);
@@ -72,7 +72,7 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
       await (await client()).pull(name, pullOptions);
       return resolve(await client(), name);
     },
-    put: async (image) => put(await client(), image),
+    put: async (image) => put(await client(image.isTransient), image),
     usage: async () => (await client()).usage(),
     unpack: (digest, fetching) => layers.open(digest, fetch, fetching),
     readConfig: (digest) => readCachedImageConfigBytes(options.cacheDirectory, digest),
@@ -238,7 +238,8 @@ function createLocalImageClient(store: ImageStore): ImageClient {
 }
 
 /** The manager is this node's other process, so its responses are trusted. */
-function createManagerImageClient(socket: string): ImageClient {
+function createManagerImageClient(socket: string, isTransient = false): ImageClient {
+  const loadPath = `/images/load${isTransient ? "?transient=1" : ""}`;
   const get = async (path: string) => Object(await json(await requestLocalManager(socket, path)));
   return {
     resolve: (name) => get(`/skein/v1/images/${name.split("/").map(encodeURIComponent).join("/")}`),
@@ -251,7 +252,7 @@ function createManagerImageClient(socket: string): ImageClient {
       );
     },
     load: async (archive) =>
-      readProgress(await requestLocalManager(socket, "/images/load", archive, {}), silent),
+      readProgress(await requestLocalManager(socket, loadPath, archive, {}), silent),
   };
 }
 

@@ -27,7 +27,10 @@ export function addImagePruneCommand(image: SkeinCommand): void {
     "From now on, remove pulled and nameless images that are unused for this long, or off",
   );
   image
-    .subcommand("prune", "Remove nameless images that no service, container or rollback uses")
+    .subcommand(
+      "prune",
+      "Remove unused images that are nameless, or were built for a removed stack",
+    )
     .option("-a, --all", "Also remove named ones, even if they were built or loaded")
     .option("--filter <filter>", "Filter by until or label, as in until=168h", collectValues)
     .option("-f, --force", "Accepted as in Docker. This command never prompts")

@@ -163,7 +163,12 @@ async function start(line: RunLine, flags: RunFlags): Promise<Started> {
     const { image } = await pushBundle(api, { ...flags, name, directory }, what);
     return createOrUpdate(image, line, flags);
   }
-  const build = { directory, tags: [toImageName(name)], args: parseBuildArgs(flags.buildArg) };
+  const build = {
+    directory,
+    tags: [toImageName(name)],
+    args: parseBuildArgs(flags.buildArg),
+    isTransient: true,
+  };
   return createOrUpdate((await buildImage(api, build, flags)).Pinned, line, { ...flags, name });
 }
 

@@ -39,7 +39,8 @@ export class BlobStore {
   readonly #bytes = new Map<string, number>();
   readonly #downloads = new Map<string, Promise<unknown>>();
   readonly #leases = new Map<string, number>();
-  #transfers = 0;
+  /** For each transfer in progress, the blobs that were stored or held since it began. */
+  readonly #transfers = new Set<Set<string>>();
 
   private constructor(directory: string) {
     this.#directory = directory;
@@ -106,7 +107,18 @@ export class BlobStore {
 
   /** True if an image transfer in progress may need this blob, so it must not be deleted. */
   mayBeNeeded(digest: string): boolean {
-    return this.#transfers > 0 || performance.now() < (this.#leases.get(digest) ?? 0);
+    return this.#transfers.size > 0 || this.isHeld(digest);
+  }
+
+  /** True if a transfer in progress already counts on this blob. */
+  isHeld(digest: string): boolean {
+    const isLeased = performance.now() < (this.#leases.get(digest) ?? 0);
+    return isLeased || [...this.#transfers].some((held) => held.has(digest));
+  }
+
+  /** Protects blobs from eviction until the transfers in progress have ended. */
+  hold(blobs: readonly { readonly digest: string }[]): void {
+    for (const held of this.#transfers) for (const { digest } of blobs) held.add(digest);
   }
 
   /** Protects a blob from deletion during a transfer that spans several requests. */
@@ -115,17 +127,18 @@ export class BlobStore {
   }
 
   async runTransfer<T>(transfer: () => Promise<T>): Promise<T> {
-    if (this.#transfers >= IMAGE_TRANSFERS_MAX) {
+    if (this.#transfers.size >= IMAGE_TRANSFERS_MAX) {
       throw new ImageError(
         503,
         `this node is already transferring ${IMAGE_TRANSFERS_MAX} images; try again later`,
       );
     }
-    this.#transfers += 1;
+    const held = new Set<string>();
+    this.#transfers.add(held);
     try {
       return await transfer();
     } finally {
-      this.#transfers -= 1;
+      this.#transfers.delete(held);
     }
   }
 
@@ -155,6 +168,7 @@ export class BlobStore {
     const path = join(this.#directory, `incoming-${randomUUID()}`);
     try {
       const written = await this.#write(path, source, bytesMax);
+      this.hold([written]);
       await check(path, written.digest);
       await fs.rename(path, this.path(written.digest));
       await syncPath(this.#directory);

@@ -79,6 +79,7 @@ export async function copyImageToStore(copy: ImageCopy, root: Buffer): Promise<I
 async function copyVariant(copy: ImageCopy, bytes: Buffer, known: Known) {
   const { store, source } = copy;
   const manifest = decodeImageManifest(bytes);
+  store.files.hold([manifest.config, ...manifest.layers]);
   const { digest, mediaType } = manifest.config;
   const configBytes = await readImageDocument(
     store.files.sizes.has(digest) ? store.blob(digest) : source.blob(manifest.config),

@@ -56,7 +56,11 @@ const HANDLERS: Record<
   "image-evict": ["evict images", evict],
   "image-pull": ["pull the image", pull],
   "image-push": ["push the image", push],
-  "image-load": ["load the image", ({ store, body, report }) => loadImages(store, body, report)],
+  "image-load": [
+    "load the image",
+    ({ store, body, report, query }) =>
+      loadImages(store, body, report, query.get("transient") === "1"),
+  ],
   "image-save": ["save the image", save],
   "registries-inspect": ["show the registries", getRegistrySettings],
   "registries-update": ["set the registries", setRegistrySettings],

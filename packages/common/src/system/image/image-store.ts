@@ -23,6 +23,8 @@ export interface StoredImages extends ImageCatalog {
   readonly registries: RegistrySettings;
   /** The platforms of the nodes that run these images. A pull fetches each. */
   readonly platforms: readonly string[];
+  /** The ids of images that were built for a deploy which no longer needs them. */
+  readonly evictable?: readonly string[];
 }
 
 export interface ImageStore {
@@ -65,6 +67,7 @@ export async function storeImageDocument(
   bytes: Buffer,
 ): Promise<BlobDescriptor> {
   const digest = computeBlobDigest(bytes);
+  files.hold([{ digest }]);
   if (!files.sizes.has(digest)) await files.receiveBlob(Readable.from([bytes]));
   return { mediaType, digest, size: bytes.length };
 }

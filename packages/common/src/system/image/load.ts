@@ -41,6 +41,7 @@ const savedSchema = v.pipe(
 interface Staged {
   readonly store: ImageStore;
   readonly scratch: BlobStore;
+  readonly isTransient?: boolean;
 }
 /** Maps names in the archive to digests. */
 type Contents = ReadonlyMap<string, string>;
@@ -49,9 +50,10 @@ export function loadImages(
   store: ImageStore,
   source: AsyncIterable<Uint8Array>,
   report: ProgressReporter,
+  isTransient = false,
 ): Promise<void> {
   return store.files.withScratch(async (scratch) => {
-    const staged = { store, scratch };
+    const staged = { store, scratch, isTransient };
     const contents = await stage(source, scratch);
     const images = contents.has("index.json")
       ? fromLayout(staged, contents)
@@ -89,7 +91,7 @@ export function importImage(
 }
 
 async function storeImage(
-  { store, scratch }: Staged,
+  { store, scratch, isTransient }: Staged,
   root: Buffer,
   given: readonly string[],
 ): Promise<ImageContent> {
@@ -107,7 +109,7 @@ async function storeImage(
     ...(await copyImageToStore({ store, source, wants, report: () => undefined }, root)),
     names,
   };
-  await store.change({ action: "put", image });
+  await store.change({ action: "put", image, ...(isTransient && { isTransient }) });
   return image;
 }
 
@@ -168,6 +170,9 @@ async function buildManifest(
 ): Promise<Buffer> {
   const { rootfs } = decodeImageConfig(config);
   const known = [...indexImageBlobs((await staged.store.read()).images).values()];
+  staged.store.files.hold(
+    known.filter(({ layer }) => layer && rootfs.diff_ids.includes(layer.diffId)),
+  );
   const layers = await mapLayersConcurrently(rootfs.diff_ids, async (diffId, at) => {
     const stored = known.find(({ layer }) => layer?.diffId === diffId);
     if (stored !== undefined) return toBlobDescriptor(stored);

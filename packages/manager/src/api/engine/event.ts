@@ -4,6 +4,7 @@ import type { ApiEvent } from "@skein/common/api/engine-event";
 import { formatWallTime } from "@skein/common/api/time";
 import { escapeName } from "@skein/common/control-characters";
 import type { Bundle } from "@skein/common/model/bundle";
+import type { Cluster } from "@skein/common/model/cluster";
 import type { Config } from "@skein/common/model/config";
 import type { Image } from "@skein/common/model/image";
 import type { OverlayNetwork } from "@skein/common/model/network";
@@ -53,9 +54,10 @@ export function changeToEvent(change: RowChange, now: number): ApiEvent | undefi
       return networkEvent(change, now);
     case "bundle":
       return bundleEvent(change, now);
+    case "cluster":
+      return evictionEvent(change, now);
     case "image":
     case "task":
-    case "cluster":
     case "slot":
     case "volume":
     case "volume-set":
@@ -122,6 +124,15 @@ function bundleEvent(change: RowChange, now: number): ApiEvent {
     at: after?.updatedAt ?? now,
     attributes: { name: change.id, digest: newest?.digest ?? "" },
   };
+}
+
+function evictionEvent(change: RowChange, at: number): ApiEvent | undefined {
+  const [before, after] = rows<Cluster>(change).map((cluster) => cluster?.lastEviction);
+  if (after === undefined || isDeepEqual(before, after)) return undefined;
+  const { id, bundle, name, node } = after;
+  const reason = `${node} is short of disk space, and no current or last good revision needs it`;
+  const attributes = { name: bundle ?? name, reason };
+  return { type: bundle ? "bundle" : "image", action: "evict", id, at, attributes };
 }
 
 function imageEvents(change: RowChange, now: number): readonly ApiEvent[] {

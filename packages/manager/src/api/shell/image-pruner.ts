@@ -82,15 +82,20 @@ export class ImagePruner {
 }
 
 /** The same store, in which an image is also in use if only a task or a container has it. */
-export function withRunningImages(backend: ApiBackend, images: ImageStore): ImageStore {
+export function withRunningImages(
+  backend: ApiBackend,
+  images: ImageStore,
+  evictor: { list(running: readonly RunningImage[]): readonly { id: string }[] },
+): ImageStore {
   return {
     files: images.files,
     change: (change) => images.change(change),
     blob: (digest) => images.blob(digest),
     read: async () => {
-      const { running } = await listRunningImages(backend);
+      const { running, silent } = await listRunningImages(backend);
       const stored = await images.read();
-      return { ...stored, ...withImageUsers(stored, running) };
+      const evictable = silent ? [] : evictor.list(running).map(({ id }) => id);
+      return { ...stored, ...withImageUsers(stored, running), evictable };
     },
   };
 }
@@ -101,7 +106,7 @@ const containersSchema = v.array(v.object({ Id: v.string(), ImageID: v.string() 
  * Standalone containers use the cluster's images only on managers, and only their node knows them.
  * `silent` names a manager that did not respond.
  */
-async function listRunningImages(backend: ApiBackend) {
+export async function listRunningImages(backend: ApiBackend) {
   const { view } = backend;
   const running: RunningImage[] = view.tasks.list().flatMap(({ spec, status, serviceName }) => {
     const digest = parsePinnedImage(spec.process.image)?.digest;

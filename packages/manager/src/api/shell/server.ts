@@ -49,6 +49,7 @@ import { createLeaderCallReceiver } from "./forward/call-server.ts";
 import { LeaderRouter } from "./forward/leader-router.ts";
 import type { ApiHandler } from "./handler.ts";
 import { type ApiHandlers, createHandlers } from "./handlers.ts";
+import { ImageEvictor } from "./image-evictor.ts";
 import { ImagePruner, withRunningImages } from "./image-pruner.ts";
 import {
   prepareRequestImages,
@@ -73,11 +74,12 @@ export interface ServeApiOptions {
 export interface ApiServer extends UnixServer {
   /** Accepts the calls of another manager (`/calls`). */
   calls(): LinkReceiver;
+  readonly evictor: ImageEvictor;
 }
 
 export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServer, ListenError>> {
   const api = new ManagerApi(options.backend);
-  const { handler, onUpgrade } = api;
+  const { handler, onUpgrade, evictor } = api;
   const server = await serveUnixSocket({
     path: options.path,
     group: getApiGroupId(),
@@ -93,11 +95,17 @@ export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServ
     api.close();
     return close();
   };
-  return ok({ accept, close: closeAll, calls: () => createLeaderCallReceiver(api.handleCall) });
+  return ok({
+    accept,
+    evictor,
+    close: closeAll,
+    calls: () => createLeaderCallReceiver(api.handleCall),
+  });
 }
 
 /** Routes and handles requests. The server owns the connections. */
 export class ManagerApi {
+  readonly evictor: ImageEvictor;
   readonly #backend: ApiBackend;
   readonly #events: EventHub;
   readonly #budget: ApiAdmissionBudget;
@@ -127,11 +135,15 @@ export class ManagerApi {
       return SENT_REPLY;
     });
     const { images } = backend;
+    this.evictor = new ImageEvictor(backend);
     this.#pruner = images && new ImagePruner(backend, images);
     const serveImages = (store: ImageStore) =>
       this.#streamed((request) => {
         const countsUsers = ["image-prune", "image-usage"].includes(request.route.name);
-        return serveImageRoute(countsUsers ? withRunningImages(backend, store) : store, request);
+        return serveImageRoute(
+          countsUsers ? withRunningImages(backend, store, this.evictor) : store,
+          request,
+        );
       });
     this.#router = createRouter({
       scopes: {
@@ -210,6 +222,7 @@ export class ManagerApi {
     this.#leader.close();
     this.#tasks.close();
     this.#pruner?.close();
+    this.evictor.close();
   }
 
   /** Serves a request whose body is read whole, here or on the leader. */

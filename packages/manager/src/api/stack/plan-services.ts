@@ -148,12 +148,21 @@ interface Failure {
 }
 
 /** Combines all errors into one, each with its path in the Compose file. */
-function combineFailures(failures: readonly Failure[], { name }: StackRequest): Checked<never> {
+function combineFailures(
+  failures: readonly Failure[],
+  { name, revision }: StackRequest,
+): Checked<never> {
   const lines = failures.map(({ key, error }) => {
     const reason = readReason(error);
     return `\n  services.${key}: ${reason.replaceAll("\n", "\n    ")}`;
   });
   const { status = 400, code = "bad-request" } = failures[0]?.error ?? {};
+  // A revision's images and bundles leave the store only by eviction, and no registry has those.
+  if (revision && (code === "image-not-found" || code === "bundle-not-found")) {
+    const what = `the ${code.split("-")[0]} of ${failures[0]?.key} in revision ${revision.number}`;
+    const reason = `${what} was evicted to free disk space\nDeploy it again from its source.`;
+    return apiError(status, code, `Cannot roll back stack ${name}: ${reason}`);
+  }
   return apiError(status, code, `Cannot deploy stack ${name}:${lines.join("")}`);
 }
 

@@ -15,7 +15,7 @@ import { listBackupVolumes } from "../backup-volumes.ts";
 export interface BackupSourceDeps {
   readonly view: ClusterView;
   readonly trust?: CaServer;
-  readonly bundles?: Pick<BundleBackend, "archives" | "missing" | "read">;
+  readonly bundles?: Pick<BundleBackend, "archives" | "missing" | "read"> & Partial<BundleBackend>;
   wall(): number;
   snapshot(): Iterable<Uint8Array>;
 }
@@ -74,9 +74,14 @@ async function* streamParts(
   head: BackupHeader,
   state: Iterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  yield encodeJsonHeader(head);
-  for (const { digest } of head.archives ?? [])
-    if (bundles !== undefined) yield* bundles.read(digest);
+  const resume = bundles?.pauseEviction?.();
+  try {
+    yield encodeJsonHeader(head);
+    for (const { digest } of head.archives ?? [])
+      if (bundles !== undefined) yield* bundles.read(digest);
+  } finally {
+    resume?.();
+  }
   yield* state;
 }
 

@@ -154,7 +154,7 @@ export class OffsiteBackups {
     if (!(await this.#deps.linearize()).ok) return undefined;
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
     return withRestic(access, { scratch: this.#scratch, signal }, (restic) =>
-      this.#send(restic, plan, destination.password),
+      this.#send(restic, plan, destination.password).finally(bundles.pauseEviction()),
     );
   }
 
