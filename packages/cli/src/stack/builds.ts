@@ -32,7 +32,7 @@ export function readStackBuilds(project: Project, stack: string): StackBuilds {
     if (service.at("build").isAbsent) continue;
     const image = service.at("image").text() ?? toImageName(`${stack}-${key}`);
     const build = readBuild(service.at("build"), image, project);
-    const isTransient = service.at("image").isAbsent && build.tags.length === 1;
+    const isTransient = build.tags.length === 1;
     builds.set(key, { ...build, isTransient });
   }
   return { builds: orderBuilds(builds, mapAt(project.tree, "services")), findings };

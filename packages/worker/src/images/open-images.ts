@@ -88,7 +88,7 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
         kind: "images",
         directory: stateDir,
         evict: async (_findNeed, request) => {
-          await (await STORES.get(stateDir))?.evict();
+          await (await STORES.get(stateDir))?.sweep();
           const socket = cluster?.managerSocket();
           if (socket !== undefined) await requestEviction(socket, "images", request);
         },

@@ -112,7 +112,7 @@ export async function serveImageRoute(
 async function evict({ store, query }: ImageRequest): Promise<object> {
   const request = parseEvictionRequest(query);
   const isSatisfied = () => !findEvictionNeed("images", store.files.measureDisk(), request);
-  if (!isSatisfied()) await store.evict(isSatisfied);
+  await store.evict?.(isSatisfied);
   return {};
 }
 

@@ -36,8 +36,8 @@ export interface ImageStore {
   change(change: ImageChange): Promise<void>;
   /** Reads a blob of a stored image. A manager that lacks the blob fetches it first. */
   blob(digest: string): AsyncIterable<Uint8Array>;
-  /** Deletes what the disk policy may evict, until `isSatisfied`. */
-  evict(isSatisfied: () => boolean): Promise<void>;
+  /** Deletes what the disk policy may evict, until `isSatisfied`. Only a cluster has such images. */
+  evict?(isSatisfied: () => boolean): Promise<void>;
 }
 
 /** Receives progress messages in Docker's format. */

@@ -85,12 +85,15 @@ export class ImagePruner {
 export function withRunningImages(
   backend: ApiBackend,
   images: ImageStore,
-  evictor: { list(running: readonly RunningImage[]): readonly { id: string }[] },
+  evictor: Required<Pick<ImageStore, "evict">> & {
+    list(running: readonly RunningImage[]): readonly { id: string }[];
+  },
 ): ImageStore {
   return {
     files: images.files,
     change: (change) => images.change(change),
     blob: (digest) => images.blob(digest),
+    evict: (isSatisfied) => evictor.evict(isSatisfied),
     read: async () => {
       const { running, silent } = await listRunningImages(backend);
       const stored = await images.read();

@@ -139,7 +139,9 @@ export class ManagerApi {
     this.#pruner = images && new ImagePruner(backend, images);
     const serveImages = (store: ImageStore) =>
       this.#streamed((request) => {
-        const countsUsers = ["image-prune", "image-usage"].includes(request.route.name);
+        const countsUsers = ["image-prune", "image-usage", "image-evict"].includes(
+          request.route.name,
+        );
         return serveImageRoute(
           countsUsers ? withRunningImages(backend, store, this.evictor) : store,
           request,
