@@ -119,6 +119,7 @@ const ONLY_LONG = [
   "test/images/incremental-build.test.ts", // build/stamps.test.ts, builder/copy-parts.test.ts
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts
+  "test/failures/stack-volumes.test.ts", // sets/removal.test.ts, and the stacks guide
   "test/failures/upgrade.test.ts", // test/released
   "test/failures/volume-retired.test.ts", // test/failures/volume-commands.test.ts
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts

@@ -1,7 +1,9 @@
 /** Once the cluster has settled, it meets one fault at a time, and must protect all data again. */
 import { assert, must } from "@skein/common/assert";
+import { stackId } from "@skein/common/ids";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
+import { isSetLabeled } from "@skein/manager/leader/volumes/sets/coverage";
 import { planPromote } from "@skein/manager/leader/volumes/sets/requests";
 import { drawRequest, HOURLY, MONTHLY, passTime, planLabels } from "./backup-actions.ts";
 import { findUnsaved } from "./final-checks.ts";
@@ -167,4 +169,43 @@ function planReturn(sim: SetWorld, { volumes, owner }: VolumeSet, copy: RetiredC
   const { message } = planned.error;
   assert(/has another volume|skein volume move/.test(message), `${subject} is refused: ${message}`);
   return undefined;
+}
+
+/** The last drill. All services go, and then each volume is removed, or vanishes. */
+export function removeVolumes(sim: SetWorld): void {
+  const { world, history, ledger, random } = sim;
+  world.write(planLabels(sim, drawRequest(sim)));
+  waitFor(sim, "a last backup", () => findUnsaved(sim));
+  const sets = listSaved(sim).filter(({ captures, nextStandby }) => captures && !nextStandby);
+  const labeled = sets.filter((set) => isSetLabeled(history.view, set) && !set.writer);
+  const steps = history.view.services
+    .list()
+    .filter(({ removed }) => !removed)
+    .map(({ id }) => ({ kind: "remove-service", serviceId: id }) as const);
+  const stack = { stackId: stackId("all"), name: "all", version: 0 };
+  world.write({ kind: "write-stack", ...stack, isLabelOnly: true, steps });
+  world.run(10_000);
+
+  for (const set of sets) {
+    const { owner, standby, volumes, offsite } = reread(sim, set);
+    if (!owner || !standby?.snapshot) continue;
+    const disk = sim.disk(owner.nodeName);
+    const vanished = volumes.filter(() => random.once(4));
+    const isSaved = standby.snapshot.takenAt <= (offsite?.takenAt ?? 0);
+    for (const name of volumes) {
+      if (!vanished.includes(name)) {
+        ledger.lose(name, [...ledger.listSurvivors(name)]);
+        disk.removed = [...disk.removed, name];
+      }
+      disk.present.delete(name);
+      disk.changed?.();
+      world.run(random.pick([1, 2000]));
+    }
+    world.run(5000);
+
+    const stays = labeled.includes(set) || vanished.length > 0 || !isSaved;
+    const isThere = sim.disk(standby.nodeName).standbys.has(standby.id);
+    assert(isThere === stays, `the standby of ${volumes} is ${isThere ? "left" : "deleted"}`);
+    sim.count(`standbys that ${stays ? "outlive" : "go with"} their volumes`);
+  }
 }

@@ -24,6 +24,7 @@
  * - After the faults, every volume that a protected task writes to is `ok`. Operations end, tasks
  *   run, standbys have snapshots, and the leader stops writing. No lock, unlisted standby or
  *   unlisted copy remains.
+ * - An automatic standby goes with the volumes that the operator removes, unless one had vanished.
  * - After an owner reboots alone, a task with a standby does not start.
  *
  * Exemptions:
@@ -47,7 +48,7 @@ import { injectFaults } from "../world/faults.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import { BACKUP_ACTIONS, HOURLY, NO_KEY, planLabels } from "./backup-actions.ts";
 import { CLUSTER_ACTIONS } from "./cluster-actions.ts";
-import { runDrills } from "./drills.ts";
+import { removeVolumes, runDrills } from "./drills.ts";
 import { rebootWithoutLeader, settle } from "./final-checks.ts";
 import { SET_ACTIONS } from "./set-actions.ts";
 import { PASSWORD, SetWorld } from "./set-world.ts";
@@ -86,6 +87,7 @@ function run(seed: number, sim: SetWorld): SeedReport {
   runDrills(sim, seed);
   settle(sim);
   if (seed % 2 === 1) rebootWithoutLeader(sim);
+  else removeVolumes(sim);
   world.until("managers agree", 30_000, () => managersAgree(world));
   new SafetyChecks().checkDigests(world);
   const { trace, clock } = world;

@@ -40,6 +40,8 @@ export class SetDisk {
   readonly containers = new Set<string>();
   /** Until then it has no room for a snapshot or a restore. */
   fullUntil = 0;
+  /** The volumes that the user has removed since the last confirmed report. */
+  removed: readonly string[] = [];
   locks: readonly VolumeDirectory[] = [];
   changed: (() => void) | undefined;
   #created = 0;
@@ -57,11 +59,14 @@ export class SetDisk {
     return {
       scan: (done) => {
         const found = [...this.present.keys()].flatMap((name) => this.inspect(name) ?? []);
-        clock.deliver(2, () => done({ found, removed: [] }));
+        const removed = [...this.removed];
+        clock.deliver(2, () => done({ found, removed }));
       },
       inspect: (name) => this.inspect(name),
       findLock: (name) => this.findLock(name),
-      confirmRemovals: () => undefined,
+      confirmRemovals: (names) => {
+ this.removed = this.removed.filter((name) => !names.includes(name));
+},
       onChange: (listener) => {
         this.changed = () => clock.deliver(0, listener);
       },

@@ -53,6 +53,8 @@ const SITUATIONS = [
   "retired directories brought back",
   "directories deleted",
   "standbys deleted",
+  "standbys that go with their volumes",
+  "standbys that outlive their volumes",
   "standbys that become unused",
   "standbys that are used again",
   "reboots of an owner without a leader",

@@ -61,6 +61,8 @@ const usageSchema = v.object({
 /** Absent if it could not be measured. */
 const bytes = v.optional(v.number());
 const volumeSchema = v.object({
+  /** The stack that created it, or empty. Nodes of earlier releases leave it out. */
+  stack: v.optional(v.string()),
   name: v.string(),
   createdAt: v.number(),
   bytes,

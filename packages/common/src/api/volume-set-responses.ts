@@ -47,6 +47,8 @@ const listedSetSchema = v.object({
       /** It is the standby again once a service asks for snapshots. Absent before 0.10.0. */
       isUnused: v.exactOptional(v.boolean()),
       isDiscarding: v.boolean(),
+      /** Why this standby has not gone with its volumes. */
+      keptBecause: optionalText,
       /** Why the latest attempt to discard it failed. */
       error: optionalText,
     }),

@@ -127,6 +127,8 @@ export const FEATURES = {
   releaseOutcomes: 16,
   /** An image's `transient`, and the eviction of images and bundle versions. */
   eviction: 16,
+  /** A volume set's `isAutomatic` and `released`. */
+  releasedStandbys: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -185,6 +185,10 @@ export const volumeSetSchema = v.object({
   standby: v.exactOptional(standbySchema),
   /** Takes the standby's place once it has a snapshot. */
   nextStandby: v.exactOptional(standbySchema),
+  /** Only off-site backups asked for the standby, when it was last in use. */
+  isAutomatic: mark,
+  /** The identities of directories that the user removed, and that need no standby any more. */
+  released: v.exactOptional(names),
   /** By node: the snapshots in a row that a standby there has failed to take. */
   standbyFailures: v.exactOptional(v.record(shortText, v.object({ at: count, count }))),
   captures: v.exactOptional(attemptsSchema),

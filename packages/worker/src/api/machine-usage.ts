@@ -1,4 +1,5 @@
 /** The optional parts of a machine's description: what it and its tasks use. */
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { existsSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
@@ -73,13 +74,14 @@ async function measureTasks(deps: ContainerDeps): Promise<Part<"taskSizes">> {
 async function measureVolumes(deps: ContainerDeps): Promise<Part<"volumes">> {
   const measure = createMeasurer(deps);
   const volumes = [];
-  for (const { name, path, createdAt, options } of await deps.volumes.list()) {
+  for (const { name, path, createdAt, options, labels } of await deps.volumes.list()) {
     const users = listVolumeHolders(deps, name).map((container) =>
       isStandalone(container) ? containerName(container) : container.serviceName,
     );
     // The files of a volume with options are elsewhere, for example on an NFS server.
     const bytes = options === undefined ? await measure(path) : undefined;
-    volumes.push({ name, createdAt, bytes, usedBy: [...new Set(users)] });
+    const stack = labels[STACK_LABEL] ?? "";
+    volumes.push({ name, createdAt, bytes, stack, usedBy: [...new Set(users)] });
   }
   return volumes;
 }

@@ -7,6 +7,7 @@ import { listMachines } from "../../server/machines.ts";
 import { callApi, connectApi } from "../shared/requests.ts";
 import { orFail, print, printJson, printNotice } from "../shared/target.ts";
 import { requireConsent, type SetFlags } from "./volume-sets.ts";
+import { prepareStandbyReport } from "./volume-standbys.ts";
 
 const reportSchema = v.object({ VolumesDeleted: v.array(v.string()) });
 
@@ -26,8 +27,14 @@ export async function pruneVolumes(flags: SetFlags & { readonly all?: boolean })
   }
   const lines = unused.map(({ name, node }) => `This deletes ${name} on ${node} for good.`);
   if (lines.length > 0) await requireConsent({ what }, lines, flags);
-  const removed: string[] = [];
-  for (const { id, name } of unused) removed.push(...(await prune(id, { name })));
+
+  const reportStandbys = await prepareStandbyReport(api, what);
+  const copies = [];
+  for (const { id: nodeId, name } of unused) {
+    for (const volume of await prune(nodeId, { name })) copies.push({ volume, nodeId });
+  }
+  const removed = copies.map(({ volume }) => volume);
   if (flags.json === true) printJson({ removed });
   else print(`Deleted: ${removed.join(", ") || "nothing"}`);
+  await reportStandbys(copies);
 }

@@ -12,6 +12,7 @@ import {
 import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";
 import { describeForgottenCopy, findOwningSet, listRecoveries } from "./volume-set-text.ts";
 import { fetchVolumeSets, printKeptStandby, requireConsent } from "./volume-sets.ts";
+import { prepareStandbyReport, type StandbyReport } from "./volume-standbys.ts";
 import {
   beginVolumeOperation,
   findSourceCopy,
@@ -44,23 +45,41 @@ export async function forgetVolume(volume: string, flags: Flags): Promise<void> 
   printKeptStandby(findOwningSet(sets, copy));
 }
 
-/** As in Docker, a wrong name does not stop the other removals. */
 export async function removeVolumes(volumes: readonly string[], flags: Flags): Promise<void> {
+  const targets = volumes.map((volume) => ({ volume }));
+  const errors = await removeCopies(targets, flags, ({ volume }) => {
+    if (flags.json !== true) print(volume);
+  });
+  if (errors.length > 0) throw new CommandError(errors.join("\n"));
+  if (flags.json === true) printJson({ removed: volumes });
+}
+
+/** Returns the errors. As in Docker, one does not stop the other removals. */
+export async function removeCopies(
+  targets: readonly { readonly volume: string; readonly node?: string }[],
+  flags: Flags,
+  onRemoved: (copy: ListedCopy) => void,
+): Promise<readonly string[]> {
   const errors: string[] = [];
-  for (const volume of volumes) {
+  const removed: ListedCopy[] = [];
+  let reportStandbys: StandbyReport | undefined;
+  for (const { volume, ...place } of targets) {
     try {
-      await removeCopy(await beginVolumeOperation("remove", volume, flags), flags);
-      if (flags.json !== true) print(volume);
+      const op = await beginVolumeOperation("remove", volume, flags);
+      reportStandbys ??= await prepareStandbyReport(op.api, op.what);
+      const copy = await removeCopy(op, { ...flags, ...place });
+      removed.push(copy);
+      onRemoved(copy);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       errors.push(error.message);
     }
   }
-  if (errors.length > 0) throw new CommandError(errors.join("\n"));
-  if (flags.json === true) printJson({ removed: volumes });
+  await reportStandbys?.(removed);
+  return errors;
 }
 
-async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<void> {
+async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<ListedCopy> {
   const refuse = (reason: string) => new CommandError(`Cannot ${op.what}: ${reason}`);
   const copy = await findCopy(op, node);
   if (copy === undefined) {
@@ -81,11 +100,12 @@ async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<
     );
   }
   // A directory in the place of a missing copy has other data, so it is not deleted.
-  if (isCopyLost(copy)) return retireListedCopy(op, copy);
+  if (isCopyLost(copy)) return retireListedCopy(op, copy).then(() => copy);
   await deleteVolumeFiles(op, copy);
   // A node of an earlier release does not report the removal.
   const left = await refetchCopy(op, copy);
   if (left !== undefined && left.version === copy.version) await retireListedCopy(op, left);
+  return copy;
 }
 
 async function findCopy(op: VolumeOperation, node?: string): Promise<ListedCopy | undefined> {

@@ -33,10 +33,10 @@ import {
 } from "../shared/target.ts";
 import { type ListFlags, printTaskTable } from "../shared/tasks.ts";
 import { diffPathRecords, listUnsentPaths } from "./diff-paths.ts";
+import { removeStacks } from "./remove.ts";
 import {
   addWaitFlags,
   fetchStackServices,
-  printChanges,
   type ReportFlags,
   reportAndWait,
 } from "./report.ts";
@@ -184,17 +184,10 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
     });
   stack
     .subcommand("rm <stack...>", "Remove stacks and their resources")
-    .examples("skein stack rm shop")
-    .run(async (names: string[], flags: GlobalFlags) => {
-      for (const name of names) {
-        const what = `remove stack ${name}`;
-        const api = await connectApi(flags, what);
-        const response = await callRoute(api, "DELETE /skein/v1/stacks/{id}", what, { id: name });
-        response.Warnings?.forEach(printNotice);
-        if (flags.json === true) printJson(response);
-        else printChanges(response);
-      }
-    });
+    .option("-v, --volumes", "Also delete the volumes that the stack created, on all nodes")
+    .option("-y, --yes", "Do not ask for confirmation")
+    .examples("skein stack rm shop", "skein stack rm --volumes --yes preview-42")
+    .run(removeStacks);
 }
 
 function toLoadOptions(flags: FileFlags): StackLoadOptions {

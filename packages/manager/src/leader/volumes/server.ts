@@ -13,6 +13,10 @@ import type { ClusterView } from "../../store/view.ts";
 import { planVolumeReport } from "../../store/volumes/commands.ts";
 import { hasVolumeTable } from "../../store/volumes/copies.ts";
 import { listVolumeServices, mayMountVolume } from "../../store/volumes/mounts.ts";
+import { planRelease } from "./sets/removal.ts";
+
+/** A release may conflict with another write of its set. If all attempts do, the standby stays. */
+const RELEASE_ATTEMPTS_MAX = 5;
 
 export interface VolumeServerDeps {
   readonly view: ClusterView;
@@ -53,10 +57,16 @@ export class VolumeServer {
     const isKnown = planVolumeReport(view, node, report, 0).size === 0;
     if (isKnown && report.removed.length === 0) return done(true);
     this.#busy.add(nodeId);
-    this.#deps.propose({ kind: "report-volumes", nodeId, session, report }, (result) => {
+    this.#release(nodeId, report, () => this.#deps.propose({ kind: "report-volumes", nodeId, session, report }, (result) => {
       this.#busy.delete(nodeId);
       done(result.ok && result.value.skipped.length === 0);
-    });
+    }));
+  }
+
+  #release(nodeId: NodeId, report: Report["report"], done: () => void, attempts = 0): void {
+    const command = planRelease(this.#deps.view, nodeId, report);
+    if (command === undefined || attempts === RELEASE_ATTEMPTS_MAX) return done();
+    this.#deps.propose(command, () => this.#release(nodeId, report, done, attempts + 1));
   }
 }
 

@@ -69,6 +69,9 @@ function* listSnapshotDecisions(old: VolumeSet | undefined, set: VolumeSet): Ite
 function* listRetirements(old: VolumeSet | undefined, set: VolumeSet): Iterable<Decision> {
   const only = (some?: VolumeSet, other?: VolumeSet) =>
     some?.retired.filter(({ id }) => !other?.retired.some((copy) => copy.id === id)) ?? [];
+  if (set.released?.some((identity) => !old?.released?.includes(identity))) {
+    yield ["release", set.standby?.nodeName, "a volume was removed, and needs no standby any more"];
+  }
   for (const { id, nodeName, standby } of only(set, old)) {
     yield ["retire", nodeName, `${standby ? "standby" : "copy"} ${id.slice(0, 12)}`];
   }

@@ -3,6 +3,7 @@ import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { isMovedByDrain } from "../../../leader/volumes/sets/holds.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
+import { explainKeptStandby } from "../../../leader/volumes/sets/removal.ts";
 import { patchRow } from "../../../leader/volumes/sets/rows.ts";
 import { toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
@@ -54,6 +55,7 @@ function describeRetired(
   copy: RetiredCopy,
 ): ListedSet["retired"][number] {
   const { id, standby, volumes, retiredAt, discard, discardFailure } = copy;
+  const keptBecause = standby && !discard && explainKeptStandby(view, set, copy);
   return {
     ...describeStandby(view, { ...copy, ...standby, volumes: [] }),
     volumes: standby ? [...(standby.volumes ?? set.volumes)] : volumes.map(({ name }) => name),
@@ -62,6 +64,7 @@ function describeRetired(
     isStandby: standby !== undefined,
     isUnused: id === set.standby?.id,
     isDiscarding: discard !== undefined,
+    ...(keptBecause && { keptBecause }),
     ...(discardFailure && { error: discardFailure.error }),
   };
 }

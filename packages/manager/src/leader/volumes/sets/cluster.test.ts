@@ -18,6 +18,7 @@ import { on, VolumeCluster } from "../cluster.test.ts";
 import { reconcileVolumeSets } from "./controller.ts";
 import { listNodeJobs } from "./jobs.ts";
 import { listSetTasks } from "./members.ts";
+import { planRelease } from "./removal.ts";
 import type { SetPlan, SetRefusal } from "./requests.ts";
 import { planJobResult } from "./results.ts";
 
@@ -78,6 +79,8 @@ export class SetCluster extends VolumeCluster {
       identity,
       hasData: true as const,
     }));
+    const release = planRelease(this.view, nodeId(node), { found, removed });
+    if (release !== undefined) this.apply(release);
     this.disk(node, { found, removed });
   }
 

@@ -2,7 +2,8 @@
  * Gives a set its standby, and replaces one that is badly placed.
  *
  * Invariant S5: a standby with a snapshot is deleted only on request, or after a newer snapshot
- * exists and while the owner is ready and has the set's directories.
+ * exists and while the owner is ready and has the set's directories. The removal of its volumes can
+ * be such a request (removal.ts).
  */
 import type { Node } from "@skein/common/model/node";
 import { volumeCopyKey } from "@skein/common/model/volume";
@@ -15,6 +16,7 @@ import { isExcludedByReservation } from "../../scheduler/availability.ts";
 import { mayHavePlatform } from "../../scheduler/filter.ts";
 import { getOffsitePlan, isSetScheduled } from "./coverage.ts";
 import { findSetFault, listSetServices } from "./members.ts";
+import { discardReleased, markAutomatic } from "./removal.ts";
 import {
   getBackoffMs,
   interruptJobs,
@@ -46,7 +48,7 @@ export function isSetSound(view: ClusterView, set: VolumeSet): boolean {
 
 export function stepStandbys(context: ControllerContext, before: VolumeSet): SetStep {
   const { view, wall } = context;
-  const set = dropLostCopies(view, before);
+  const set = discardReleased(view, markAutomatic(view, dropLostCopies(view, before)), wall);
 
   // S5. While the owner's copy is in doubt, any standby may hold the last of the data.
   if (!isSetSound(view, set)) return { set };
@@ -61,7 +63,8 @@ export function stepStandbys(context: ControllerContext, before: VolumeSet): Set
 }
 
 /** The set as users see it: an unused standby counts as a retired copy. Never store the result. */
-export function toReportedSet(view: ClusterView, set: VolumeSet): VolumeSet {
+export function toReportedSet(view: ClusterView, stored: VolumeSet): VolumeSet {
+  const set = discardReleased(view, stored, stored.updatedAt);
   if (isSetScheduled(view, set)) return set;
   return retireStandbys(set, set.standby?.snapshot?.takenAt ?? set.updatedAt, "keep");
 }

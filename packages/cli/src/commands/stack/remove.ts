@@ -1,0 +1,107 @@
+/**
+ * `skein stack rm`. A volume belongs to the stack whose label it got when it was created, so
+ * `--volumes` also finds those of a stack that is already removed.
+ */
+import type { ListedCopy } from "@skein/common/api/volume-responses";
+import { STACK_LABEL } from "@skein/common/model/stack";
+import { pollUntil } from "@skein/common/system/poll";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { listMachines } from "../../server/machines.ts";
+import { removeCopies } from "../resource/volume-remove.ts";
+import { requireConsent, type SetFlags } from "../resource/volume-sets.ts";
+import { fetchVolumeList } from "../resource/volume-table.ts";
+import {
+  buildFilterQuery,
+  callRoute,
+  connectApi,
+  getServiceName,
+  listTasks,
+  unwrapResponse,
+} from "../shared/requests.ts";
+import { CommandError, orFail, print, printJson, printNotice } from "../shared/target.ts";
+import { printChanges } from "./report.ts";
+
+/** A volume whose task takes longer to stop is reported as in use. */
+const TASKS_WAIT = { timeoutMs: 300_000, intervalMs: 250 } as const;
+
+type RemoveFlags = SetFlags & { readonly volumes?: boolean };
+
+interface StackVolumes {
+  readonly copies: ListedCopy[];
+  /** Those that their nodes could not be asked about. */
+  readonly errors: string[];
+}
+
+export async function removeStacks(names: readonly string[], flags: RemoveFlags): Promise<void> {
+  const errors: string[] = [];
+  for (const name of names) errors.push(...(await removeStack(name, flags)));
+  if (errors.length === 0) return;
+  const again = `skein stack rm --volumes ${names.join(" ")}`;
+  throw new CommandError(`${errors.join("\n")}\nTo delete the rest later: ${again}`);
+}
+
+/** Returns an error for each volume that is left. */
+async function removeStack(name: string, flags: RemoveFlags): Promise<readonly string[]> {
+  const what = `remove stack ${name}`;
+  const api = await connectApi(flags, what);
+  const { copies = [], errors = [] } = flags.volumes ? await findVolumes(api, name, what) : {};
+  const lines = copies.map(({ volume, node }) => `This deletes ${volume} on ${node} for good.`);
+  if (lines.length > 0) await requireConsent({ what }, lines, flags);
+
+  const result = await tryCallRoute(api, "DELETE /skein/v1/stacks/{id}", { id: name });
+  const wasRemoved = !result.ok && result.error.status === 404 && lines.length + errors.length > 0;
+  const response = wasRemoved ? undefined : unwrapResponse(result, what);
+  response?.Warnings?.forEach(printNotice);
+  if (response && flags.json !== true) printChanges(response);
+
+  const filters = [`label=${STACK_LABEL}=${name}`, ...copies.map(({ nodeId }) => `node=${nodeId}`)];
+  const haveEnded = async () => (await listTasks(api, filters, what)).length === 0;
+  if (copies.length > 0) await pollUntil(haveEnded, TASKS_WAIT);
+
+  const Volumes: { readonly Name: string; readonly Node: string }[] = [];
+  const targets = copies.map(({ volume, nodeId }) => ({ volume, node: nodeId }));
+  const failed = await removeCopies(targets, flags, ({ volume, node }) => {
+    Volumes.push({ Name: volume, Node: node });
+    if (flags.json !== true) print(`- volume ${volume} on ${node}`);
+  });
+  if (flags.json === true) printJson({ Changes: [], ...response, ...(flags.volumes && { Volumes }) });
+  return [...errors, ...failed];
+}
+
+async function findVolumes(api: ApiClient, stack: string, what: string): Promise<StackVolumes> {
+  const query = buildFilterQuery([`label=${STACK_LABEL}=${stack}`], what);
+  const services = await callRoute(api, "GET /services", what, { query });
+  const own = services.map(getServiceName);
+  // The stack may have created a volume that its file has since declared external.
+  const external = services
+    .flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [])
+    .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[STACK_LABEL] !== stack)
+    .map(({ Source }) => Source);
+  const explainKept = (copy: ListedCopy): string | undefined => {
+    if (external.includes(copy.volume)) return "it is external";
+    if (copy.copyState === "retired") return "it is a retired copy (see skein volume ls)";
+    const other = copy.services.find((service) => !own.includes(service));
+    return other && `service ${other} names it`;
+  };
+
+  const machines = orFail(await listMachines(api, "volumes"), what);
+  const found: StackVolumes = { copies: [], errors: [] };
+  for (const copy of (await fetchVolumeList(api, what)).copies) {
+    const { volume, node, nodeId, slots, copyState } = copy;
+    const info = machines.find(({ id }) => id === nodeId)?.info;
+    const onDisk = info?.ok ? info.value.volumes?.find(({ name }) => name === volume) : undefined;
+    const isLost = info === undefined || copyState === "missing" || (info.ok && !onDisk);
+    // Without the label, names are enough for a message, but never for a deletion.
+    const seemsOwn = [volume, ...slots].some((name) => name.startsWith(`${stack}_`));
+    const isOwn = onDisk?.stack === undefined ? seemsOwn : onDisk.stack === stack;
+    if (isLost || !isOwn) continue;
+
+    const reason = explainKept(copy);
+    const fault = info.ok ? "it runs an earlier release" : info.error;
+    if (reason !== undefined) printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
+    else if (onDisk?.stack === stack) found.copies.push(copy);
+    else found.errors.push(`Cannot remove volume ${volume} from node ${node}: ${fault}`);
+  }
+  return found;
+}
