@@ -58,7 +58,7 @@ const P = 1;
 const CIPHER = "aes-256-gcm";
 const NO_BYTES = Buffer.alloc(0);
 
-/** Creates a key with a random salt and nonce prefix. Only tests override `logN`. */
+/** Creates a key with a random salt and nonce prefix. */
 export async function createSealedFileKey(
   passphrase: string,
   logN = SEALED_FILE_SCRYPT_LOG_N,

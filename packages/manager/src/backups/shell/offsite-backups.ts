@@ -42,6 +42,11 @@ import { type ScheduledBackupDeps, sendBackupReport } from "./scheduled-backups.
 const OFFSITE_POLL_MS = 500;
 /** The shortest pause between uploads, so that a deployment of many volumes causes few. */
 const UPLOAD_PAUSE_MS = 3000;
+/**
+ * 32 MB, like the key of restic, which encrypts the file again. The 128 MB of a backup file would
+ * exhaust a small server's memory at every upload.
+ */
+const STAGED_SCRYPT_LOG_N = 15;
 const DAY_MS = 86_400_000;
 /** How long lost history is reported. */
 const LOSS_REPORT_MS = 7 * DAY_MS;
@@ -223,7 +228,7 @@ export class OffsiteBackups {
     const { bundles, view, trust } = this.#deps;
     const cwd = join(restic.directory, "files");
     await fs.mkdir(join(cwd, CLUSTER_FILES.archives), { recursive: true });
-    const key = await createSealedFileKey(passphrase);
+    const key = await createSealedFileKey(passphrase, STAGED_SCRYPT_LOG_N);
     if (view.cluster === undefined) throw new Error("the cluster is still initializing");
     const source = {
       ...{ view, ...(trust && { trust }), wall: () => this.#deps.wall() },
