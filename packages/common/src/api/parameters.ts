@@ -139,6 +139,7 @@ export const SKEIN_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly 
   "GET /tasks": ["brief"],
   "GET /tasks/{id}/logs": ["framed", "until", "deleted", "origin"],
   "POST /services/{id}/update": ["to"],
+  "POST /images/load": ["transient"],
 };
 
 const KNOWN: ReadonlyMap<string, ReadonlySet<string>> = new Map(
