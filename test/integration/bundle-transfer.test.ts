@@ -148,6 +148,31 @@ describe("archive transfer", function () {
     return received.value;
   }
 
+  it("an eviction spares the files of pushes, transfers and backups in progress", async () => {
+    const [first, second] = [await start(0), await start(1)];
+    const { files, bundles } = first;
+    const store = (text: string) => files.receiveBlob(Readable.from([Buffer.from(text)]));
+    const pushed = await push(first);
+    const reused = await store("reused");
+    await store("unused");
+    await files.runTransfer(async () => {
+      files.hold([reused]);
+      const received = await store("received");
+      await bundles.deleteUnused();
+      const kept = [pushed, reused, received].map(({ digest }) => digest);
+      expect([...files.sizes.keys()]).to.have.members(kept);
+    });
+
+    const resume = bundles.pauseEviction();
+    const deleting = bundles.deleteUnused();
+    await second.bundles.deleteUnused();
+    await store("during the backup");
+    expect([files.sizes.size, second.files.sizes.size]).to.deep.equal([4, 1]);
+    resume();
+    await deleting;
+    expect([...files.sizes.keys()]).to.deep.equal([pushed.digest]);
+  });
+
   it("a push is safe with two of three managers; the third catches up", async () => {
     const [first, second] = [await start(0), await start(1)];
     const { digest, bytes } = await push(first);

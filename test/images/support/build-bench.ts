@@ -37,8 +37,8 @@ export class BuildBench {
   }
 
   /** Starts the cluster and builds the image `base`. */
-  async up(workers = 0): Promise<void> {
-    await this.cluster.up(1, workers);
+  async up(workers = 0, managers = 1): Promise<void> {
+    await this.cluster.up(managers, workers);
     const context = this.context({ Dockerfile: BASE });
     fs.copyFileSync(findHostTool("busybox"), join(context, "busybox"));
     await this.build(context, "-t", "base");

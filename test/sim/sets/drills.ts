@@ -187,12 +187,15 @@ export function removeVolumes(sim: SetWorld): void {
   world.run(10_000);
 
   for (const set of sets) {
-    const { owner, standby, volumes, offsite } = reread(sim, set);
+    const { owner, standby, volumes } = reread(sim, set);
     if (!owner || !standby?.snapshot) continue;
     const disk = sim.disk(owner.nodeName);
     const vanished = volumes.filter(() => random.once(4));
-    const isSaved = standby.snapshot.takenAt <= (offsite?.takenAt ?? 0);
+    let isSaved = true;
     for (const name of volumes) {
+      // If a container writes to the remaining volumes, they get a new snapshot in between.
+      const { standby: current, offsite } = reread(sim, set);
+      isSaved &&= (current?.snapshot?.takenAt ?? 0) <= (offsite?.takenAt ?? 0);
       if (!vanished.includes(name)) {
         ledger.lose(name, [...ledger.listSurvivors(name)]);
         disk.removed = [...disk.removed, name];

@@ -65,8 +65,8 @@ export class SetDisk {
       inspect: (name) => this.inspect(name),
       findLock: (name) => this.findLock(name),
       confirmRemovals: (names) => {
- this.removed = this.removed.filter((name) => !names.includes(name));
-},
+        this.removed = this.removed.filter((name) => !names.includes(name));
+      },
       onChange: (listener) => {
         this.changed = () => clock.deliver(0, listener);
       },

@@ -5,7 +5,7 @@ import type { BuildContextSource } from "./context.ts";
 
 export interface ImageBuildOptions extends BuildContextSource {
   readonly tags: readonly string[];
-  /** Skein chose the name for a deploy, so the cluster may evict the image afterwards. */
+  /** It is built for a deploy, so the cluster may evict the image afterwards. */
   readonly isTransient?: boolean;
   readonly args?: Readonly<Record<string, string>>;
   readonly labels?: Readonly<Record<string, string>>;

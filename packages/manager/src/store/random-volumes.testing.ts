@@ -106,7 +106,8 @@ function writeSet(view: ClusterView, { a, b }: Numbers): Command {
     ...{ volumes: [directory.name], directories: [directory], slots: ["web.1"] },
     owner: { nodeId: node.id, nodeName: "owner" },
     ...(b % 4 > 0 && hasFeature(view.cluster, "backupChecks") && makeBackupChecks({ a, b })),
-    ...(b % 2 > 0 && hasFeature(view.cluster, "releasedStandbys") && { isAutomatic: true, released: [`i${a}`] }),
+    ...(b % 2 > 0 &&
+      hasFeature(view.cluster, "releasedStandbys") && { isAutomatic: true, released: [`i${a}`] }),
   };
   const key = volumeCopyKey(directory.name, node.id);
   const copy = { ...createCopy(directory.name, node, 0), ...directory, slots: row.slots };

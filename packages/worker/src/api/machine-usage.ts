@@ -1,5 +1,5 @@
 /** The optional parts of a machine's description: what it and its tasks use. */
-import { STACK_LABEL } from "@skein/common/model/stack";
+
 import { existsSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import {
   type MachinePart,
   STATE_DIRECTORIES,
 } from "@skein/common/api/machine-info";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";

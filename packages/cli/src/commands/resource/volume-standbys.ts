@@ -5,13 +5,12 @@ import { printNotice } from "../shared/target.ts";
 import { findOwningSet, formatCopyId, nameVolumes } from "./volume-set-text.ts";
 import { fetchVolumeSets } from "./volume-sets.ts";
 
-export type StandbyReport = (removed: readonly Pick<ListedCopy, "volume" | "nodeId">[]) => Promise<void>;
+export type StandbyReport = (
+  removed: readonly Pick<ListedCopy, "volume" | "nodeId">[],
+) => Promise<void>;
 
 /** Call it before the removals, and its result after them. */
-export async function prepareStandbyReport(
-  api: ApiClient,
-  what: string,
-): Promise<StandbyReport> {
+export async function prepareStandbyReport(api: ApiClient, what: string): Promise<StandbyReport> {
   // A worker's socket prunes volumes, but lists no sets.
   const fetchSets = async () => (await fetchVolumeSets(api, what).catch(() => undefined))?.sets;
   const before = (await fetchSets()) ?? [];
@@ -25,7 +24,9 @@ export async function prepareStandbyReport(
       const earlier = retired.filter(({ isStandby, isDiscarding }) => isStandby && !isDiscarding);
       for (const copy of [...(standby ? [{ ...standby, volumes }] : []), ...earlier]) {
         const subject = `The standby of ${nameVolumes(copy.volumes)} on ${copy.node}`;
-        const set = after.find((now) => [now.standby, ...now.retired].some((other) => other?.id === copy.id));
+        const set = after.find((now) =>
+          [now.standby, ...now.retired].some((other) => other?.id === copy.id),
+        );
         const kept = set?.retired.find(({ id }) => id === copy.id);
         if (set === undefined || kept?.isDiscarding) {
           const when = copy.nodeState === "ready" ? "too" : "when that node returns";

@@ -6,6 +6,7 @@ import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { pollUntil } from "@skein/common/system/poll";
 import type { ApiClient } from "../../api/client.ts";
+import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { listMachines } from "../../server/machines.ts";
 import { removeCopies } from "../resource/volume-remove.ts";
@@ -65,7 +66,8 @@ async function removeStack(name: string, flags: RemoveFlags): Promise<readonly s
     Volumes.push({ Name: volume, Node: node });
     if (flags.json !== true) print(`- volume ${volume} on ${node}`);
   });
-  if (flags.json === true) printJson({ Changes: [], ...response, ...(flags.volumes && { Volumes }) });
+  if (flags.json === true)
+    printJson({ Changes: [], ...response, ...(flags.volumes && { Volumes }) });
   return [...errors, ...failed];
 }
 
@@ -76,8 +78,8 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
   // The stack may have created a volume that its file has since declared external.
   const external = services
     .flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [])
-    .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[STACK_LABEL] !== stack)
-    .map(({ Source }) => Source);
+    .filter((mount) => textAt(mount, "VolumeOptions", "Labels", STACK_LABEL) !== stack)
+    .map((mount) => textAt(mount, "Source"));
   const explainKept = (copy: ListedCopy): string | undefined => {
     if (external.includes(copy.volume)) return "it is external";
     if (copy.copyState === "retired") return "it is a retired copy (see skein volume ls)";

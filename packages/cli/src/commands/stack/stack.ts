@@ -34,12 +34,7 @@ import {
 import { type ListFlags, printTaskTable } from "../shared/tasks.ts";
 import { diffPathRecords, listUnsentPaths } from "./diff-paths.ts";
 import { removeStacks } from "./remove.ts";
-import {
-  addWaitFlags,
-  fetchStackServices,
-  type ReportFlags,
-  reportAndWait,
-} from "./report.ts";
+import { addWaitFlags, fetchStackServices, type ReportFlags, reportAndWait } from "./report.ts";
 import {
   checkAbsoluteBinds,
   checkMissingFiles,

@@ -57,10 +57,12 @@ export class VolumeServer {
     const isKnown = planVolumeReport(view, node, report, 0).size === 0;
     if (isKnown && report.removed.length === 0) return done(true);
     this.#busy.add(nodeId);
-    this.#release(nodeId, report, () => this.#deps.propose({ kind: "report-volumes", nodeId, session, report }, (result) => {
-      this.#busy.delete(nodeId);
-      done(result.ok && result.value.skipped.length === 0);
-    }));
+    this.#release(nodeId, report, () =>
+      this.#deps.propose({ kind: "report-volumes", nodeId, session, report }, (result) => {
+        this.#busy.delete(nodeId);
+        done(result.ok && result.value.skipped.length === 0);
+      }),
+    );
   }
 
   #release(nodeId: NodeId, report: Report["report"], done: () => void, attempts = 0): void {

@@ -8,6 +8,7 @@
 import type { NodeId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import type { VolumeReport } from "@skein/common/model/volume";
+import type { VolumeDirectory } from "@skein/common/model/volume-job";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
 import { getOffsitePlan, isSetLabeled, isSetScheduled } from "./coverage.ts";
@@ -36,7 +37,7 @@ export function planRelease(
     const added = set.directories
       .filter(({ name, identity }) => names.includes(name) && !released.includes(identity))
       .filter((directory) => findDirectory(view, directory, nodeId))
-      .filter(({ name }) => isSavedOffsite(set, name))
+      .filter((directory) => isSavedOffsite(set, directory))
       .map(({ identity }) => identity);
     if (!isAutomatic || operation || added.length === 0) return [];
 
@@ -46,11 +47,12 @@ export function planRelease(
   return rows.length > 0 ? writeSets(...rows) : undefined;
 }
 
-function isSavedOffsite(set: VolumeSet, name: string): boolean {
-  const { offsite, offsiteLoss, backups, standby, retired } = set;
-  const snapshots = [standby, ...retired.map((copy) => copy.standby)].flatMap(
-    (copy) => copy?.snapshot ?? [],
-  );
+function isSavedOffsite(set: VolumeSet, { name, identity }: VolumeDirectory): boolean {
+  const { offsite, offsiteLoss, backups } = set;
+  const snapshots = retireStandbys(set, 0, "keep")
+    .retired.flatMap(({ standby }) => standby?.snapshot ?? [])
+    .filter(({ sequences = {} }) => identity in sequences);
+  // No standby has anything of it to lose.
   if (snapshots.length === 0) return true;
   if (!offsite?.stored?.volumes.includes(name)) return false;
 

@@ -1,0 +1,65 @@
+/** A follower evicts what deploys have built, for a write that needs nearly its whole disk. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "@skein/common/assert";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { expect } from "chai";
+import { BuildBench, checkBuildSupport } from "./support/build-bench.ts";
+
+const unsupported = checkBuildSupport();
+describe(`the images of deploys${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
+  this.timeout(180_000);
+  let bench: BuildBench;
+  before(function () {
+    if (unsupported !== undefined) this.skip();
+    bench = new BuildBench();
+    return bench.up(0, 2);
+  });
+  after(() => bench?.down());
+
+  async function deploy(stack: string, version: number): Promise<void> {
+    const directory = bench.context({
+      Dockerfile: `FROM base\nENV VERSION=${stack}${version}\n`,
+      "compose.yml": "services: { web: { build: ., deploy: { replicas: 0 } } }",
+    });
+    await bench.cluster.skein("stack", "deploy", "-c", join(directory, "compose.yml"), stack);
+  }
+
+  it("are pruned once their stack is removed", async () => {
+    await deploy("preview", 1);
+    expect(await bench.cluster.skein("image", "prune")).not.to.contain("preview-web");
+    await bench.cluster.skein("stack", "rm", "preview");
+    const pruned = await bench.cluster.skein("image", "prune");
+    expect(pruned).to.contain("Untagged: preview-web").and.not.contain("base");
+  });
+
+  it("are evicted with their files, except those of the last two revisions", async () => {
+    const { cluster } = bench;
+    for (const version of [1, 2, 3]) await deploy("app", version);
+    const history = await cluster.skein("stack", "history", "--json", "app");
+    const leader = await cluster.leader();
+    const node = must(
+      cluster.managers().find(({ id }) => id !== leader.id),
+      "a follower",
+    );
+    const listKept = () =>
+      [...history.matchAll(/@sha256:(\w+)/g)].map(([, digest = ""]) =>
+        existsSync(join(cluster.stateDir, node.name, "manager/bundles", digest)),
+      );
+    expect(listKept()).to.deep.equal([true, true, true]);
+
+    const { bytes } = measureDiskSpace(cluster.stateDir);
+    const write = encodeURIComponent(JSON.stringify({ diskBytes: bytes, bytes: bytes - 1 }));
+    await cluster.request(`POST /skein/v1/images/evict?write=${write}`, {
+      node,
+      timeoutMs: 60_000,
+    });
+    expect(listKept()).to.deep.equal([false, true, true]);
+    expect(await cluster.skein("timeline")).to.contain(`evict: ${node.name} is short of disk`);
+
+    const { err } = await cluster.attempt("stack", "rollback", "--to", "1", "app");
+    expect(err).to.contain("the image of web in revision 1 was evicted");
+    expect(await cluster.skein("stack", "history", "--json", "app")).to.equal(history);
+    await cluster.skein("stack", "rollback", "app");
+  });
+});
