@@ -37,7 +37,8 @@ export async function prepareStandbyReport(api: ApiClient, what: string): Promis
         const reason = kept ? kept.keptBecause : "a service still asks for snapshots";
         // The set is about to lose the removed volumes, unless it has no others.
         const left = set.volumes.find((name) => !removed.some(({ volume }) => volume === name));
-        const discard = `skein volume discard ${left ?? set.volumes[0]} --copy ${formatCopyId(copy)}`;
+        const id = formatCopyId(copy);
+        const discard = `skein volume discard ${left ?? set.volumes[0]} --copy ${id}`;
         printNotice(`${subject} stays${reason ? `: ${reason}` : ""}.\nTo delete it: ${discard}`);
       }
     }
