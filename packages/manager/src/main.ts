@@ -309,7 +309,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     fatal: (reason) => stop(reason),
     recorder: recording?.recorder,
     tape: recording?.tape,
-    littered: (bytes) => sweeper.noteGarbage(bytes),
+    onGarbage: (bytes) => sweeper.noteGarbage(bytes),
     createRaft: (options) => raft.create(options, recording?.recorder),
     soon: (what) => void setImmediate(what),
     roleChanged: (status) => {

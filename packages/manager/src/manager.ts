@@ -386,7 +386,7 @@ export class Manager {
       fatal,
       entryApplied: (index) => this.#audit?.applied(index),
       replaced: () => this.#audit?.restored(),
-      littered: this.#deps.littered,
+      onGarbage: this.#deps.onGarbage,
       commandApplied: (index, term, result) => this.#proposals.applied(index, term, result),
       snapshotTaken: (meta, keepFrom) => this.#driver.submit({ kind: "compact", meta, keepFrom }),
     });

@@ -67,7 +67,7 @@ export interface ManagerDeps {
   readonly recorder?: Recorder | undefined;
   readonly tape?: StoreRecorder | undefined;
   /** A snapshot of this size was made or read, which leaves much garbage. */
-  readonly littered?: ((bytes: number) => void) | undefined;
+  readonly onGarbage?: ((bytes: number) => void) | undefined;
   /** Decrypts secrets for the nodes that need them. Absent in simulations, which have none. */
   readonly openSecret?: SecretDecryptor;
   /** Gives backup and restore jobs their credentials. Absent: those jobs fail. */

@@ -32,7 +32,7 @@ export interface StoreStateMachineOptions {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly tape?: StoreRecorder | undefined;
-  readonly littered?: ((bytes: number) => void) | undefined;
+  readonly onGarbage?: ((bytes: number) => void) | undefined;
   fatal(reason: string): void;
   /** Called after every entry of any kind. */
   entryApplied(index: LogIndex): void;
@@ -105,7 +105,7 @@ export class StoreStateMachine {
     this.#policy.restored(state.length);
     this.#options.tape?.restart(this.store);
     this.#options.replaced();
-    this.#options.littered?.(state.length);
+    this.#options.onGarbage?.(state.length);
   }
 
   #applyOne(entry: RaftEntry): void {
@@ -150,7 +150,7 @@ export class StoreStateMachine {
     this.#policy.encoded(state.length);
     this.#options.storage.saveSnapshot(meta, state, (error) => {
       this.#saving = false;
-      this.#options.littered?.(state.length);
+      this.#options.onGarbage?.(state.length);
       if (error !== undefined) {
         this.#options.log.write("error", "Raft snapshot not saved", { reason: error });
         return;
