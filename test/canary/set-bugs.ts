@@ -11,7 +11,7 @@ export const SET_BUGS: readonly PlantedBug[] = [
       {
         file: `${SETS}/operations.ts`,
         from: "  if (operation.waitingFor !== undefined) return wait(state, undefined);\n",
-        to: '  if (kind === "move" && target.snapshot) return trySwitch(state, node);\n',
+        to: '  if (kind === "move" && operation.target?.snapshot) return trySwitch(state, node);\n',
       },
     ],
     why: "the writes since the last snapshot are lost",
@@ -118,7 +118,7 @@ export const SET_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${SETS}/attempts.ts`,
-        from: "if (!earlier || earlier.jobId ||",
+        from: "if (!hasCaptureEnded ||",
         to: "if (true ||",
       },
     ],
@@ -130,8 +130,8 @@ export const SET_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${SETS}/requests.ts`,
-        from: 'if (discard === "requested" ||',
-        to: 'if (!standby || discard === "requested" ||',
+        from: "if (standby === undefined) return true;",
+        to: "if (standby === undefined) return false;",
       },
     ],
     why: "a restore cannot be undone",

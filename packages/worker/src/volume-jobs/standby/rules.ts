@@ -102,24 +102,38 @@ export interface Transfer {
 /** B1 to B3. Call it after an attempt to apply the queue. */
 export function planTransfer(
   state: StandbyState,
-  { offer, epoch, bootId, hasFiles, isRead }: Transfer,
+  transfer: Transfer,
 ): Result<TransferPlan, string> {
-  const { last, files, queue } = state;
-  if (epoch < state.epochMin) return fail(REFUSALS.sealed);
+  const { offer, epoch, hasFiles, isRead } = transfer;
+  const { files, queue } = state;
+  if (epoch < state.epochMin) return fail(REFUSALS.sealed); // B1
   if (!hasFiles) return ok("seed");
+
   const newest = queue.at(-1) ?? files;
   if (offer.mode === "prepare" && newest.snapshot !== undefined) return ok("skip"); // B3
-  const isNext =
-    last?.epoch === epoch &&
-    last.bootId === bootId &&
-    offer.next?.sequence === last.sequence + 1 &&
-    offer.next.baseDigest === newest.digest; // B2
-  const isStuck = queue.length > 0 && !isRead;
-  const compares = !isNext || offer.verifies || isStuck || state.isInstalling === true;
-  if (isRead && queue.length >= (compares ? 1 : STANDBY_PATCHES_MAX)) {
-    return fail(REFUSALS.read);
+
+  // A comparison reads the files, which lack the patches that wait for a backup.
+  if (needsComparison(state, transfer)) {
+    return isRead && queue.length > 0 ? fail(REFUSALS.read) : ok("compare");
   }
-  return ok(compares ? "compare" : "continue");
+
+  return queue.length >= STANDBY_PATCHES_MAX ? fail(REFUSALS.read) : ok("continue");
+}
+
+/** True unless the sender's index is known to describe the standby's files. */
+function needsComparison(state: StandbyState, { offer, epoch, bootId, isRead }: Transfer): boolean {
+  const { last, files, queue } = state;
+  if (offer.verifies || state.isInstalling) return true;
+
+  // No reader holds these patches up, so they could not be applied.
+  if (queue.length > 0 && !isRead) return true;
+
+  // B2: the owner may have changed, or a power cut may have damaged the files.
+  if (last?.epoch !== epoch || last.bootId !== bootId) return true;
+
+  // B2: an acknowledgement or the index was lost.
+  const { digest } = queue.at(-1) ?? files;
+  return offer.next?.sequence !== last.sequence + 1 || offer.next.baseDigest !== digest;
 }
 
 export function getNextSequence({ last }: StandbyState): number {

@@ -45,29 +45,33 @@ const CLOCK_SKEW_MS_MAX = 600_000;
 
 export type AttemptKind = "captures" | "backups";
 
-interface Recurrence {
+interface Recurrence extends Participants {
   readonly kind: AttemptKind;
   readonly schedules: readonly CronSchedule[];
   /** An attempt is due when this changes. */
   readonly basis: string;
-  /** The nodes that take part. */
+  /** When an attempt that only checks is due. */
+  readonly checkAt?: number | undefined;
+}
+
+/** The nodes that take part in an attempt, and whether they can begin. */
+interface Participants {
   readonly places: readonly (Place | undefined)[];
   /** Why no attempt can succeed. */
   readonly fault: string | undefined;
   /** A due attempt waits, without failing. */
   readonly isDeferred: boolean;
   readonly standbyId?: string | undefined;
-  /** When an attempt that only checks is due. */
-  readonly checkAt?: number | undefined;
+}
+
+/** Why the set's own directories cannot be read. */
+export function findOwnerFault(view: ClusterView, set: VolumeSet): string | undefined {
+  return findSetFault(view, set) ?? (set.owner && findNodeFault(view, set.owner));
 }
 
 export function findCaptureFault(view: ClusterView, set: VolumeSet): string | undefined {
   const standby = set.nextStandby ?? set.standby;
-  return (
-    findSetFault(view, set) ??
-    (set.owner && findNodeFault(view, set.owner)) ??
-    (standby && findNodeFault(view, standby))
-  );
+  return findOwnerFault(view, set) ?? (standby && findNodeFault(view, standby));
 }
 
 export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
@@ -112,36 +116,62 @@ export function stepBackups(
   const plan = getOffsitePlan(view);
   const set = patchRow(before, { keep: findSnapshotKeep(view, before) });
   const source = plan && findBackupSource(view, set);
-  if (plan === undefined || source === undefined) {
-    // If backups resume, the set does not count as saved, and known damage is still repaired.
-    const { offsite } = requestBackup(set, context.wall);
-    const backups = set.backups?.verifiedAt === 0 ? createAttempts(0) : undefined;
-    return { set: patchRow(set, { backups, offsite, offsiteFailure: undefined }) };
-  }
-  const { owner, standby, backups } = set;
-  const checkAt = backups && set.offsite?.stored && backups.verifiedAt + CHECK_INTERVAL_MS;
-  const common = { kind: "backups", schedules: [plan.schedule], basis: plan.id, checkAt } as const;
-  const standbyId = source === "standby" ? standby?.id : undefined;
-  // The writer that has failed the last backup is no obstacle to a standby.
-  if (source === "standby" && set.writer && set.offsiteFailure && !earlier) {
+  if (plan === undefined || source === undefined) return { set: suspendBackups(set, context.wall) };
+
+  // A writer has failed the last backup in place. It is no obstacle to the new standby.
+  const hasNewStandby = source === "standby" && earlier === undefined;
+  if (hasNewStandby && set.writer && set.offsiteFailure) {
     return { set: patchRow(requestBackup(set, context.wall), { offsiteFailure: undefined }) };
   }
-  if (backups?.jobId && (backups.basis !== plan.id || backups.standbyId !== standbyId)) {
+
+  const { backups } = set;
+  const reader =
+    source === "owner" ? planOwnerBackup(view, set) : planStandbyBackup(view, set, earlier, plan);
+
+  // A backup under an earlier plan, or of another directory, would not count. It starts again.
+  const isCurrent = backups?.basis === plan.id && backups.standbyId === reader.standbyId;
+  if (backups?.jobId && !isCurrent) {
     return { set: { ...set, backups: { ...stopAttempt(backups), isRequested: true } } };
   }
-  if (source === "owner") {
-    const fault = findSetFault(view, set) ?? (owner && findNodeFault(view, owner));
-    const isDeferred = listSetTasks(view, set).some(
-      ({ spec }) => listWritableSources(spec).length > 0,
-    );
-    return stepAttempts(context, set, { ...common, places: [owner], fault, isDeferred });
+
+  const checkAt = backups && set.offsite?.stored && backups.verifiedAt + CHECK_INTERVAL_MS;
+  const timing = { schedules: [plan.schedule], basis: plan.id, checkAt };
+  return stepAttempts(context, set, { kind: "backups", ...timing, ...reader });
+}
+
+/** If backups resume, the set does not count as saved, and known damage is still repaired. */
+function suspendBackups(set: VolumeSet, wall: number): VolumeSet {
+  const { offsite } = requestBackup(set, wall);
+  const backups = set.backups?.verifiedAt === 0 ? createAttempts(0) : undefined;
+  return patchRow(set, { backups, offsite, offsiteFailure: undefined });
+}
+
+/** Files that are read in place are consistent only while no task can write to them. */
+function planOwnerBackup(view: ClusterView, set: VolumeSet): Participants {
+  const isDeferred = listSetTasks(view, set).some(
+    ({ spec }) => listWritableSources(spec).length > 0,
+  );
+  return { places: [set.owner], fault: findOwnerFault(view, set), isDeferred };
+}
+
+function planStandbyBackup(
+  view: ClusterView,
+  set: VolumeSet,
+  earlier: Attempts | undefined,
+  plan: OffsitePlan,
+): Participants {
+  const { standby, snapshotFailure } = set;
+  const waiting = { places: [standby], standbyId: standby?.id, fault: undefined, isDeferred: true };
+
+  // The capture may yet succeed, so nothing counts as a fault until it has ended.
+  if (waitsForCapture(view, set, earlier, plan)) return waiting;
+
+  // An old snapshot is better than none, so it is sent even if the latest capture failed.
+  if (standby?.snapshot) {
+    return { ...waiting, fault: findNodeFault(view, standby), isDeferred: false };
   }
-  const isCapturing = waitsForCapture(view, set, earlier, plan);
-  const noSnapshot = set.snapshotFailure && `there is no snapshot: ${set.snapshotFailure.error}`;
-  const obstacle = standby?.snapshot ? findNodeFault(view, standby) : noSnapshot;
-  const fault = isCapturing ? undefined : obstacle;
-  const isDeferred = isCapturing || standby?.snapshot === undefined;
-  return stepAttempts(context, set, { ...common, places: [standby], fault, isDeferred, standbyId });
+
+  return { ...waiting, fault: snapshotFailure && `there is no snapshot: ${snapshotFailure.error}` };
 }
 
 /**
@@ -155,57 +185,99 @@ function waitsForCapture(
   plan: OffsitePlan,
 ): boolean {
   const { captures, backups } = set;
+  const isPlanUnanswered = set.offsite?.settings !== plan.id;
+  const predatesRequest = (attempts: Attempts | undefined): boolean =>
+    !attempts?.basis.endsWith(readOffsiteRequest(view));
+
   if (backups?.jobId !== undefined) return false;
-  const isRequested = set.offsite?.settings !== plan.id;
-  const isBehind = (one: Attempts | undefined): boolean =>
-    !one?.basis.endsWith(readOffsiteRequest(view));
-  const isInterrupted = isRequested && captures?.isRequested === true && !set.snapshotFailure;
-  if (captures?.jobId === undefined) return isBehind(captures) || isInterrupted;
+
+  // No capture is running, but a request still needs one that has not begun or was interrupted.
+  if (captures?.jobId === undefined) {
+    const isInterrupted = captures?.isRequested === true && !set.snapshotFailure;
+    return predatesRequest(captures) || (isPlanUnanswered && isInterrupted);
+  }
+
   // The first copy to another standby may take hours.
-  if (set.nextStandby !== undefined && !isRequested) return false;
-  if (!earlier || earlier.jobId || earlier.isRequested || isBehind(earlier)) return true;
-  if (isRequested || !backups || backups.isRequested) return false;
+  if (set.nextStandby !== undefined && !isPlanUnanswered) return false;
+
+  // The backup can only start between two captures, and after one that has the requested data.
+  const hasCaptureEnded = earlier && !earlier.jobId && !earlier.isRequested;
+  if (!hasCaptureEnded || predatesRequest(earlier)) return true;
+
+  // A scheduled backup also needs a capture that began after it was due.
+  const isScheduled = backups && !backups.isRequested && !isPlanUnanswered;
+  if (!isScheduled) return false;
   return earlier.startedAt < getDueTime(backups, [plan.schedule], set.offsiteFailure?.at);
 }
 
-function stepAttempts(
-  { view, wall, newId }: SetContext,
-  set: VolumeSet,
-  rule: Recurrence,
-): SetStep {
-  const { kind, basis, fault } = rule;
+function stepAttempts(context: SetContext, set: VolumeSet, rule: Recurrence): SetStep {
+  const { view, wall, newId } = context;
+  const { kind, basis, fault, standbyId } = rule;
   const attempts = set[kind] ?? createAttempts(wall);
-  if (attempts.jobId !== undefined) {
-    const waitMs = attempts.startedAt + ATTEMPT_MS_MAX - wall;
-    const error = fault ?? (waitMs > 0 ? undefined : "it did not end within 48 hours");
-    return error === undefined ? { set, waitMs } : { set: failAttempt(set, kind, error, wall) };
-  }
+  if (attempts.jobId !== undefined) return stepRunningAttempt(set, attempts, rule, wall);
+
   const failure = kind === "captures" ? set.snapshotFailure : set.offsiteFailure;
-  const isAsked = attempts.isRequested === true || attempts.basis !== basis;
-  const dueAt = isAsked ? wall : getDueTime(attempts, rule.schedules, failure?.at);
-  const waitMs = Math.min(dueAt, failure ? dueAt : (rule.checkAt ?? dueAt)) - wall;
-  const isClockWrong = attempts.startedAt > wall + CLOCK_SKEW_MS_MAX;
-  if (waitMs > 0 && !isClockWrong) return Number.isFinite(waitMs) ? { set, waitMs } : { set };
+  const due = decideDue(attempts, rule, failure?.at, wall);
+  if (due.kind === "never") return { set };
+  if (due.kind === "later") return { set, waitMs: due.waitMs };
+
   const begun = patchRow(attempts, { basis, startedAt: wall, isRequested: undefined });
   if (fault !== undefined) {
-    // The attempt stays due, and begins as soon as the fault is gone.
-    if (!isAsked && failure?.error === toShortText(fault)) return { set };
+    // A known fault is not written again. The attempt stays due, and begins once the fault is gone.
+    if (due.kind !== "requested" && failure?.error === toShortText(fault)) return { set };
     return { set: failAttempt({ ...set, [kind]: { ...begun, failures: 0 } }, kind, fault, wall) };
   }
+
+  // A node that is reconnecting, as after an election, is no reason to fail.
   if (rule.isDeferred || !rule.places.every((place) => isPlaceReady(view, place))) return { set };
-  const verifies = isVerificationDue(kind, attempts, wall) || undefined;
-  const checksOnly = (dueAt > wall && !isClockWrong) || undefined;
+
+  const checksStandby = standbyId && hasFeature(view.cluster, "backupChecks");
   const running = patchRow(begun, {
     jobId: newId(),
-    verifies,
-    checksOnly,
-    standbyId: rule.standbyId,
-    takenAt:
-      rule.standbyId && hasFeature(view.cluster, "backupChecks")
-        ? set.standby?.snapshot?.takenAt
-        : undefined,
+    verifies: isVerificationDue(kind, attempts, wall) || undefined,
+    checksOnly: due.kind === "check" || undefined,
+    standbyId,
+    takenAt: checksStandby ? set.standby?.snapshot?.takenAt : undefined,
   });
   return { set: { ...set, [kind]: running } };
+}
+
+function stepRunningAttempt(
+  set: VolumeSet,
+  { startedAt }: Attempts,
+  { kind, fault }: Recurrence,
+  wall: number,
+): SetStep {
+  if (fault !== undefined) return { set: failAttempt(set, kind, fault, wall) };
+
+  const waitMs = startedAt + ATTEMPT_MS_MAX - wall;
+  if (waitMs > 0) return { set, waitMs };
+  return { set: failAttempt(set, kind, "it did not end within 48 hours", wall) };
+}
+
+/** Why an attempt is due now, or when one will be. */
+type Due =
+  | { readonly kind: "requested" | "scheduled" | "check" | "never" }
+  | { readonly kind: "later"; readonly waitMs: number };
+
+function decideDue(
+  attempts: Attempts,
+  { basis, schedules, checkAt = Infinity }: Recurrence,
+  failedAt: number | undefined,
+  wall: number,
+): Due {
+  if (attempts.isRequested || attempts.basis !== basis) return { kind: "requested" };
+
+  // A start in the future came from a wrong clock. Waiting for it would suspend the schedule.
+  const isClockWrong = attempts.startedAt > wall + CLOCK_SKEW_MS_MAX;
+  const dueAt = getDueTime(attempts, schedules, failedAt);
+  if (dueAt <= wall || isClockWrong) return { kind: "scheduled" };
+
+  // After a failure, a mere check would skip the backoff, and its success would hide the failure.
+  const nextAt = failedAt === undefined ? Math.min(dueAt, checkAt) : dueAt;
+  if (nextAt <= wall) return { kind: "check" };
+
+  return Number.isFinite(nextAt) ? { kind: "later", waitMs: nextAt - wall } : { kind: "never" };
 }
 
 /** The first backup of each day checks the repository. */

@@ -16,6 +16,7 @@ import { nodeName } from "../../../store/node-name.ts";
 import { resolveStopGraceMs } from "../../../store/task-version.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isServing, isTaskWanted } from "../../orchestrator/slot-state.ts";
+import { findOwnerFault } from "./attempts.ts";
 import {
   explainUnsupportedCopy,
   findDirectory,
@@ -165,36 +166,49 @@ function isOwnerRemoved({ context: { view }, set: { owner } }: State): boolean {
 function stepBeforeSwitch(state: State): OperationStep {
   const { context, set, operation } = state;
   const { view } = context;
-  const { kind, phase, target, rebuild } = operation;
-  const hasOriginals =
-    (rebuild || isOwnerRemoved(state)) &&
-    set.directories.length > 0 &&
-    set.directories.every((one) => findDirectory(view, one));
-  if (hasOriginals) {
-    // S8: the removal was the fence, and tasks may now run on that disk again.
-    if (!rebuild) return fail(state, `the disk of ${set.owner?.nodeName} has joined again`);
-    return {
-      set: {
-        ...endOperation(releaseTarget(set, context.wall), context.wall),
-        epoch: set.epoch + 1,
-      },
-    };
+  const { kind, target, rebuild } = operation;
+
+  // The original directories are newer than the backup that was to replace them.
+  if (rebuild && hasOriginals(state)) {
+    const ended = endOperation(releaseTarget(set, context.wall), context.wall);
+    return { set: { ...ended, epoch: set.epoch + 1 } };
   }
+
+  // S8: the removal was the fence, and tasks may now run on that disk again.
+  if (isOwnerRemoved(state) && hasOriginals(state)) {
+    return fail(state, `the disk of ${set.owner?.nodeName} has joined again`);
+  }
+
   if (target === undefined) return chooseRestoreTarget(state);
   const node = view.nodes.get(target.nodeId);
+  if (node === undefined) return fail(state, `node ${target.nodeName} was removed`);
+
+  // Only the target has a promotion's data. A move or a restore can be repeated elsewhere.
   const targetFault = findNodeFault(view, target);
-  const ownerFault =
-    kind === "move"
-      ? (findSetFault(view, set) ?? (set.owner && findNodeFault(view, set.owner)))
-      : undefined;
-  if (node !== undefined && targetFault !== undefined && kind === "promote") {
-    return wait(state, `the standby: ${targetFault}`);
-  }
-  const fault = targetFault ?? ownerFault;
-  if (node === undefined || fault !== undefined) return fail(state, fault ?? "the target is gone");
+  if (targetFault && kind === "promote") return wait(state, `the standby: ${targetFault}`);
+  if (targetFault) return fail(state, targetFault);
+
+  // S9: a move needs the owner until its final capture.
+  const ownerFault = kind === "move" && findOwnerFault(view, set);
+  if (ownerFault) return fail(state, ownerFault);
+
+  return stepPhase(state, node);
+}
+
+/** True if a node of the cluster has each of the set's directories. */
+function hasOriginals({ context: { view }, set: { directories } }: State): boolean {
+  return directories.length > 0 && directories.every((one) => findDirectory(view, one));
+}
+
+function stepPhase(state: State, node: Node): OperationStep {
+  const { operation } = state;
+  const { kind, phase } = operation;
   if (phase === "copying") return stepCopying(state, node);
   if (phase === "stopping" || phase === "fencing") return stepFencing(state, node);
+
+  // It is finishing or sealing, and the node that it waited for is back.
   if (operation.waitingFor !== undefined) return wait(state, undefined);
+
   // The tasks are down during `finishing`, so its job is not repeated.
   return awaitJob(state, kind === "move" ? 1 : JOB_FAILURES_MAX) ?? trySwitch(state, node);
 }

@@ -3,12 +3,17 @@ import type { NodeId } from "@skein/common/ids";
 import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { validateVolumeName } from "@skein/common/model/volume-name";
-import type { RestoreSource, Standby, VolumeSet } from "@skein/common/model/volume-set";
+import type {
+  RestoreSource,
+  RetiredCopy,
+  Standby,
+  VolumeSet,
+} from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { getCopyNodeName } from "../../../store/volumes/copies.ts";
-import { findCaptureFault } from "./attempts.ts";
+import { findCaptureFault, findOwnerFault } from "./attempts.ts";
 import { findBackupSource, isSetLabeled, isSetScheduled } from "./coverage.ts";
 import { explainNoCoverage, findCopyGroup } from "./groups.ts";
 import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
@@ -235,7 +240,7 @@ export function beginMove(
 ): Checked<VolumeSet> {
   const { view, newId } = context;
   const { owner, standby, volumes } = set;
-  const fault = findSetFault(view, set) ?? (owner && findNodeFault(view, owner));
+  const fault = findOwnerFault(view, set);
   const remedy = standby?.snapshot ? `\nRun: skein volume promote ${volumes[0]}` : "";
   if (fault !== undefined) return refuse(`volume ${volumes[0]} cannot move: ${fault}${remedy}`);
   if (options.to === owner?.nodeId)
@@ -295,19 +300,35 @@ export interface PromoteOptions {
   readonly copyId?: string | undefined;
 }
 
+function isPromotable({ discard, discardFailure, standby, isNewer }: RetiredCopy): boolean {
+  // Its node may be deleting it right now. An automatic discard waits for the operation (S5).
+  if (discard === "requested") return false;
+
+  // Retired directories are what a task has used, so they need no snapshot.
+  if (standby === undefined) return true;
+
+  if (standby.snapshot !== undefined) return true;
+
+  // A deletion that failed may have removed some of the files.
+  if (discardFailure !== undefined) return false;
+
+  // A standby that proved newer than its owner has a snapshot, though the leader recorded none.
+  return isNewer === true;
+}
+
 function findSnapshotHolder(set: VolumeSet, copyId: string | undefined): Checked<Standby> {
-  const [name] = set.volumes;
-  const retired = set.retired.flatMap((copy): Standby[] => {
-    const { id, nodeId, nodeName, standby, volumes, discard, discardFailure, isNewer } = copy;
-    if (discard === "requested" || (standby && !standby.snapshot && (!isNewer || discardFailure)))
-      return [];
-    return [{ id, nodeId, nodeName, ...(standby ?? { volumes: volumes.map((one) => one.name) }) }];
-  });
   const wanted = copyId ?? set.standby?.id;
-  const holder = [set.standby?.snapshot && set.standby, ...retired].find(
-    (one) => one && one.id === wanted,
-  );
-  if (holder !== undefined) return ok(holder);
+  if (set.standby?.snapshot && set.standby.id === wanted) return ok(set.standby);
+
+  const retired = set.retired.filter(isPromotable);
+  const copy = retired.find(({ id }) => id === wanted);
+  if (copy !== undefined) {
+    const { id, nodeId, nodeName, standby, volumes } = copy;
+    const held = standby ?? { volumes: volumes.map(({ name }) => name) };
+    return ok({ id, nodeId, nodeName, ...held });
+  }
+
+  const [name] = set.volumes;
   const older = retired.at(-1)?.id;
   const remedy = older ? `promote ${name} --copy ${older}` : `restore ${name} --at now`;
   const what = copyId === undefined ? "no standby" : `no copy ${copyId}`;
@@ -383,20 +404,34 @@ export function planRestore(
   selector: SetSelector,
   options: RestoreOptions,
 ): Checked<SetPlan> {
-  const { view, newId } = context;
-  const found = findVolumeSet(view, selector);
+  const found = findVolumeSet(context.view, selector);
   if (!found.ok) return found;
-  const isInPlace = options.source.volumes.every(({ from, to }) => from === to);
-  const early = isInPlace
-    ? (planOwnerOff(found.value, "restore", options.isOwnerOff) ?? checkIdle(found.value))
-    : undefined;
-  const made = early ?? (isInPlace ? found : buildNamedSet(context, options.source));
-  if (!made.ok) return made;
-  if ("command" in made.value) return ok(made.value);
-  const set = made.value;
-  const volumes = options.source.volumes.filter(({ to }) => set.volumes.includes(to));
+
+  // A restore under other names leaves this set alone, so the set may be busy.
+  if (options.source.volumes.some(({ from, to }) => from !== to)) {
+    const named = buildNamedSet(context, options.source);
+    return named.ok ? beginRestore(context, named.value, options) : named;
+  }
+
+  // The user repeats a waiting restore to say that the owner is off.
+  const set = found.value;
+  const confirmed = planOwnerOff(set, "restore", options.isOwnerOff);
+  if (confirmed !== undefined) return confirmed;
+
+  return checkIdle(set) ?? beginRestore(context, set, options);
+}
+
+function beginRestore(
+  context: SetContext,
+  set: VolumeSet,
+  options: RestoreOptions,
+): Checked<SetPlan> {
+  const { view, newId } = context;
   const node = checkRetired(set) ?? findTarget(context, set, options, true);
   if (!node.ok) return node;
+
+  // The snapshot may have volumes that have left the set since.
+  const volumes = options.source.volumes.filter(({ to }) => set.volumes.includes(to));
   const target = { id: newId(), ...toPlace(node.value), volumes: volumes.map(({ to }) => to) };
   const source = { ...options.source, volumes };
   const start = {

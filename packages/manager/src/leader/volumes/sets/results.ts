@@ -118,31 +118,41 @@ function recordBackup(
   wall: number,
 ): VolumeSet {
   const { backups, offsite: last } = before;
-  const { error, warning, snapshot, stored, writer, loss = findLoss(last, job, result) } = result;
+  const { error, warning, snapshot, stored } = result;
+  const loss = result.loss ?? findLoss(last, job, result);
+
+  // Only a job that reads the volumes in place can see who writes to them.
+  const isInPlace = !job.standbyId && !job.checksOnly;
   const set = patchRow(before, {
-    writer: job.standbyId || job.checksOnly ? before.writer : writer,
+    writer: isInPlace ? result.writer : before.writer,
     ...(loss && { offsiteLoss: { at: wall, error: loss } }),
   });
-  // This job has not repaired the loss, so a backup must follow.
-  if (loss && (error !== undefined || job.checksOnly)) return markDamaged(set, error ?? loss, wall);
-  if (error !== undefined || !snapshot || !backups)
-    return failAttempt(set, "backups", error ?? NO_SNAPSHOT, wall);
-  if (!job.checksOnly && snapshot.takenAt < (backups.takenAt ?? 0))
-    return requestCapture(
-      failAttempt(set, "backups", "the standby has lost its newest snapshot", wall),
-    );
+
+  // Neither a failed job nor a check has repaired a loss, so a backup that reads all must follow.
+  if (error !== undefined) {
+    return loss ? markDamaged(set, error, wall) : failAttempt(set, "backups", error, wall);
+  }
+  if (loss && job.checksOnly) return markDamaged(set, loss, wall);
+
+  if (!snapshot || !backups) return failAttempt(set, "backups", NO_SNAPSHOT, wall);
+
+  // A check has saved nothing, so the record of the last backup stays.
+  const completed = { offsiteFailure: undefined, backups: completeAttempt(backups, warning, wall) };
+  if (job.checksOnly) return patchRow(set, completed);
+
+  // The standby's disk went back in time, and only a capture brings it up to date.
+  if (snapshot.takenAt < (backups.takenAt ?? 0)) {
+    const failed = failAttempt(set, "backups", "the standby has lost its newest snapshot", wall);
+    return requestCapture(failed);
+  }
+
   // An earlier leader's clock may have been ahead, and a backup from before a loss does not count.
   const savedAt = Math.max(wall, set.offsiteLoss?.at ?? 0);
   const saved = { repository: job.repository, takenAt: snapshot.takenAt, savedAt };
   // A backup that began before a request does not answer it.
   const settings = backups.isRequested ? last?.settings : backups.basis;
-  return patchRow(set, {
-    offsite: job.checksOnly
-      ? last
-      : { ...saved, ...(settings && { settings }), ...(stored && { stored }) },
-    offsiteFailure: undefined,
-    backups: completeAttempt(backups, warning, wall),
-  });
+  const offsite = { ...saved, ...(settings && { settings }), ...(stored && { stored }) };
+  return patchRow(set, { offsite, ...completed });
 }
 
 function findLoss(

@@ -215,36 +215,65 @@ export function planSwitchBack(context: SetContext, set: VolumeSet): SetCommand 
   const names = listTargetVolumes(set, target);
   const retired = [...set.retired, ...retireStandby(target?.snapshot && target, wall, "keep")];
   const ended = { ...endOperation(set, wall, CANCELLED), epoch: set.epoch + 1, retired };
+
+  // A second cancellation gives up the install that was to put the old directories back.
+  if (!operation || operation.isCancelled) return writeSets(ended);
+
   const node = previous && view.nodes.get(previous.nodeId);
-  const old = (previous?.directories ?? []).filter(({ name }) => names.includes(name));
-  const listed = set.retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
-  const isKept =
-    old.length === names.length && old.every(({ identity }) => listed.includes(identity));
-  if (!operation || !previous || !node || !isKept || operation.isCancelled) return writeSets(ended);
+  if (!previous || !node) return writeSets(ended);
+
+  const old = previous.directories.filter(({ name }) => names.includes(name));
+  if (!canTakeOverAgain(view, set, previous, old)) return writeSets(ended);
+
+  // S7: the old directories get their rows back, and the new ones are listed as retired.
   const fresh = listRows(view, names, set.owner);
-  const rows = old.map(({ name, identity }): VolumeCopy => {
+  const copies = old.map(({ name, identity }): CopyWrite => {
     const slots = fresh.find((copy) => copy.name === name)?.slots ?? [];
-    return { ...createCopy(name, node, wall), identity, slots, hasData: true };
+    return putCopy(view, { ...createCopy(name, node, wall), identity, slots, hasData: true });
   });
-  const isInPlace = node.id === set.owner?.nodeId;
-  // Something else may have taken the old directories' place since.
-  const there = isInPlace ? old : toDirectories(listRows(view, names, previous));
-  if (!isDeepEqual(there, old)) return writeSets(ended);
   const volumes = toDirectories(fresh);
   const unused = set.owner ? [{ id: newId(), ...set.owner, retiredAt: wall, volumes }] : [];
-  // On the same node, the install may have moved them aside. Another one puts them back.
-  const round = { number: (operation.round?.number ?? 0) + 1, startedAt: wall };
-  const undo = { isCancelled: true, round, failure: undefined } as const;
-  const row = patchRow(ended, {
+  const returned = patchRow(ended, {
     owner: toPlace(node),
     directories: previous.directories,
     volumes: previous.directories.map(({ name }) => name),
     retired: [...retired, ...unused],
-    operation: isInPlace
-      ? patchRow(operation, { ...undo, target: { id: newId(), ...toPlace(node), volumes: names } })
-      : undefined,
-    lastOperation: isInPlace ? set.lastOperation : ended.lastOperation,
   });
-  const given = isInPlace ? [] : fresh.map((copy) => retireRow(view, copy));
-  return { ...writeSets(row), copies: [...given, ...rows.map((copy) => putCopy(view, copy))] };
+
+  // An install on another node has not touched the old directories.
+  if (node.id !== set.owner?.nodeId) {
+    const given = fresh.map((copy) => retireRow(view, copy));
+    return { ...writeSets(returned), copies: [...given, ...copies] };
+  }
+
+  // On the same node, the install may have moved them aside. Another one puts them back.
+  const undo = patchRow(operation, {
+    isCancelled: true,
+    round: { number: (operation.round?.number ?? 0) + 1, startedAt: wall },
+    failure: undefined,
+    target: { id: newId(), ...toPlace(node), volumes: names },
+  });
+  const row = patchRow(returned, { operation: undo, lastOperation: set.lastOperation });
+  return { ...writeSets(row), copies };
+}
+
+/** Whether the previous owner still has `old`, the directories that the switch took out of use. */
+function canTakeOverAgain(
+  view: ClusterView,
+  set: VolumeSet,
+  previous: Place,
+  old: VolumeSet["directories"],
+): boolean {
+  const names = listTargetVolumes(set, set.operation?.target);
+  if (old.length !== names.length) return false;
+
+  // A directory that was missing at the switch was not listed as retired.
+  const listed = set.retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
+  if (!old.every(({ identity }) => listed.includes(identity))) return false;
+
+  // On the same node, the rows already describe the new directories.
+  if (previous.nodeId === set.owner?.nodeId) return true;
+
+  // Something else may have taken the old directories' place since.
+  return isDeepEqual(toDirectories(listRows(view, names, previous)), old);
 }
