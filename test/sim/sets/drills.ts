@@ -103,11 +103,13 @@ function putDiskBack(sim: SetWorld): void {
       captures && !nextStandby && !directories.some((one) => sim.ledger.isReplaced(one)),
   );
   if (!set?.owner || !set.standby?.snapshot || set.snapshotFailure) return;
+  // No schedule or request may find it, and the node is back before it counts as down.
+  world.write(planLabels(sim, MONTHLY));
+  waitFor(sim, "the last capture", () => reread(sim, set).captures?.jobId);
   const node = sim.node(set.owner.nodeName);
   node.lose();
   sim.oldDisks.putBack(sim.disk(node.name));
   node.startAll();
-  world.write(planLabels(sim, drawRequest(sim)));
   waitFor(sim, `an older disk in ${node.name}`, () => {
     const isKept = reread(sim, set).retired.some(
       ({ id, isNewer }) => isNewer && id === set.standby?.id,
@@ -115,10 +117,10 @@ function putDiskBack(sim: SetWorld): void {
     const isReported = findSetProblems(history.view, [], sim.wall).some(
       ({ object, kind }) => object === `volume ${set.volumes[0]}` && kind === "volume-outdated",
     );
-    return isKept && isReported
-      ? findUnsaved(sim)
-      : `no newer standby of ${set.volumes} is reported`;
+    return isKept && isReported ? undefined : `no newer standby of ${set.volumes} is reported`;
   });
+  world.write(planLabels(sim, { ...HOURLY, ...drawRequest(sim) }));
+  waitFor(sim, "a backup of the older disk", () => findUnsaved(sim));
 }
 
 /** Every copy must be on its disk, and be accepted. One of them is promoted. */

@@ -430,7 +430,7 @@ function buildConfiguration(members: NonNullable<NodeConfig["bootstrap"]>) {
 
 function describe(
   config: NodeConfig,
-  { workload }: SimMachine,
+  { workload, boots }: SimMachine,
 ): ReturnType<WorkerDeps["describe"]> {
   return {
     hostname: config.name,
@@ -442,7 +442,7 @@ function describe(
     address: config.address,
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
-    hostKey: config.name,
+    hostKey: `${boots}:${config.name}`,
     namespaces: [
       LEASES_CAPABILITY,
       ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : []),

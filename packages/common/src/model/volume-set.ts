@@ -136,7 +136,7 @@ const attemptsSchema = v.object({
   standbyId: v.exactOptional(id<string>()),
   /** The time of that standby's snapshot. If the backup finds an older one, it has failed. */
   takenAt: v.exactOptional(count),
-  /** What the latest attempt was for: the off-site plan's ID, or the last run of a job. */
+  /** What the latest attempt was for: the off-site plan, or the owner's boot and a job's run. */
   basis: shortText,
   /** When the latest attempt began. */
   startedAt: count,

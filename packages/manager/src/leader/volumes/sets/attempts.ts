@@ -5,6 +5,7 @@ import { hasFeature } from "@skein/common/model/features";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
 import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/offsite-plan.ts";
+import type { ControllerContext } from "../../../store/decision.ts";
 import { findLastJobSuccess } from "../../../store/job-success.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { listWritableSources } from "../../../store/volumes/mounts.ts";
@@ -15,6 +16,7 @@ import {
   listSnapshotSchedules,
 } from "./coverage.ts";
 import { findSetFault, findSnapshotKeep, listSetServices, listSetTasks } from "./members.ts";
+import { followOwnerBoot } from "./owner-boot.ts";
 import {
   createAttempts,
   findNodeFault,
@@ -23,7 +25,6 @@ import {
   type Place,
   patchRow,
   requestBackup,
-  requestCapture,
   type SetContext,
   type SetStep,
   stopAttempt,
@@ -74,28 +75,23 @@ export function findCaptureFault(view: ClusterView, set: VolumeSet): string | un
   return findOwnerFault(view, set) ?? (standby && findNodeFault(view, standby));
 }
 
-export function stepCaptures(context: SetContext, set: VolumeSet): SetStep {
+export function stepCaptures(context: ControllerContext, before: VolumeSet): SetStep {
   const { view } = context;
-
-  const schedules = listSnapshotSchedules(view, set);
+  const schedules = listSnapshotSchedules(view, before);
   if (schedules.length === 0)
-    return { set: patchRow(clearSnapshotFailure(set, context.wall), { captures: undefined }) };
-  const services = isSetLabeled(view, set) ? listSetServices(view, set) : [];
+    return { set: patchRow(clearSnapshotFailure(before, context.wall), { captures: undefined }) };
+
+  const services = isSetLabeled(view, before) ? listSetServices(view, before) : [];
   const runs = services.filter(({ spec }) => isJob(spec.mode));
   const lastRun = Math.max(0, ...runs.map((job) => findLastJobSuccess(view, job) ?? 0));
+  const { set, boot } = followOwnerBoot(context, before);
   // `skein backup --now` is to send the present data.
-  const basis = `${lastRun}${readOffsiteRequest(view)}`;
+  const basis = `${boot}${lastRun}${readOffsiteRequest(view)}`;
+
   const places = [set.owner, set.nextStandby ?? set.standby];
   const fault = findCaptureFault(view, set);
   const rule = { kind: "captures", schedules, basis, places, fault, isDeferred: false } as const;
-  const isOwnerDown = set.owner && findNodeFault(view, set.owner);
-  if (!isOwnerDown || !set.captures || !set.standby?.snapshot?.sequences) {
-    return stepAttempts(context, set, rule);
-  }
-  // The owner may return with an older disk, which a capture finds. That request waits for it.
-  const captures = patchRow(set.captures, { isRequested: undefined });
-  const step = stepAttempts(context, { ...set, captures }, rule);
-  return { ...step, set: requestCapture(step.set) };
+  return stepAttempts(context, set, rule);
 }
 
 /** Repeats a backup that had to send an old snapshot, or none. */

@@ -141,6 +141,7 @@ function decideIdleSetOnce(run: Run, set: VolumeSet): Decided {
   const inputs = [
     ...[view.volumes.list(), view.services.list(), view.nodes.list(), run.plan],
     owner && view.tasksOfNode(owner.id),
+    run.context.coldStart,
   ];
   const last = seen.get(set);
   if (

@@ -3,8 +3,10 @@ import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listSetRecoveries } from "../../../api/volumes/set-status/recovery.ts";
+import { describeColdStart } from "../../scheduler/awaited-nodes.ts";
 import { markDamaged } from "./attempts.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
+import { reconcileVolumeSets } from "./controller.ts";
 import { isMovedByDrain } from "./holds.ts";
 import { planBackup, planCancel, planMove, planPromote, planRestore } from "./requests.ts";
 import { planJobResult } from "./results.ts";
@@ -142,6 +144,45 @@ describe("an older disk", () => {
     expect(listProblems(cluster).map(({ kind }) => kind)).to.deep.equal(["volume-outdated"]);
     cluster.ask(planPromote(cluster.context, DATA, { copyId: standby?.id }));
     expect([cluster.work().where("db"), listProblems(cluster)]).to.deep.equal(["w2", []]);
+  });
+
+  it("is looked for once after a quick reboot, and not after a new session", () => {
+    const cluster = withStandby();
+    cluster.up("w1");
+    expect(cluster.pass(0).jobs()).to.deep.equal([]);
+
+    const { id, description, status } = cluster.node("w1");
+    const session = must(status.session, "a session");
+    cluster.apply({
+      kind: "describe-node",
+      nodeId: id,
+      session,
+      description: { ...description, hostKey: "next" },
+    });
+    cluster.pass(0).finish("capture");
+    expect([cluster.jobs(), listProblems(cluster)]).to.deep.equal([[], []]);
+  });
+
+  it("is looked for after a cold start, once both nodes have returned", () => {
+    const cluster = withStandby();
+    const coldStart = describeColdStart(cluster.view, cluster.context.now);
+    const decide = () => cluster.run((context) => reconcileVolumeSets({ ...context, coldStart }));
+    for (const name of ["w1", "w2"]) {
+      decide();
+      expect([cluster.jobs(), listProblems(cluster)]).to.deep.equal([[], []]);
+      cluster.up(name);
+    }
+    decide();
+    expect(cluster.jobs()).to.deep.equal(["w1 capture snapshot"]);
+  });
+
+  it("waits for a standby that returns later, and fails no snapshot", () => {
+    const cluster = withStandby();
+    for (const name of ["w1", "w2"]) cluster.down(name);
+    cluster.pass(0).up("w1");
+    expect(cluster.pass(0).set().snapshotFailure).to.equal(undefined);
+    cluster.up("w2");
+    expect(cluster.pass(0).jobs()).to.deep.equal(["w1 capture snapshot"]);
   });
 
   it("ends a move, and keeps the standby that was its target", () => {
