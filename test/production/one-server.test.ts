@@ -1,8 +1,10 @@
 /** One installed server with a taken DNS port, a replaced Node.js, a restart, and an upgrade. */
+import { writeFileSync } from "node:fs";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
+import { buildTarball } from "../support/builds.ts";
 import {
   type BuiltRelease,
   buildRelease,
@@ -18,6 +20,14 @@ const CLI = "packages/cli/bin/skein";
 const UNIT = "/etc/systemd/system/skein.service";
 /** It moves to another interface if its own is late, and its unit is older than today's. */
 const OLD_RELEASE = RELEASE_0_9;
+/** A worker that starts completely, but is never steady. */
+const EXITS_WHEN_READY = `setInterval(() => {
+  const fs = process.getBuiltinModule("fs");
+  const ready = process.env.SKEIN_INSTALLATION + "/worker.ready";
+  if (!fs.existsSync(ready) || Number(fs.readFileSync(ready)) !== process.pid) return;
+  fs.writeFileSync("/run/tried", "");
+  process.exit(3);
+}, 200).unref();`;
 
 describe("one server", function () {
   this.timeout(5 * DEADLINE_MS);
@@ -101,6 +111,46 @@ describe("one server", function () {
       );
       expect(groups).to.match(/^0::\/system\.slice\/skein-tasks\.scope\//m);
     }
+  });
+
+  it("has the old unit after a failed or cut upgrade, and a rollback", async function () {
+    if (!hasRelease(OLD_RELEASE)) this.skip();
+    release = buildRelease(OLD_RELEASE);
+    const unsteady = `${release.root}/unsteady.tgz`;
+    writeFileSync(unsteady, await buildTarball("9.0.0", EXITS_WHEN_READY));
+    await server.sh(
+      `${release.root}/${CLI} install; echo '# edited' >>${UNIT}; systemctl daemon-reload`,
+    );
+    const readUnits = () =>
+      server.sh(`cat /etc/systemd/system/skein*.service; systemctl show skein -p NeedDaemonReload`);
+    const waitForTrial = () =>
+      until(DEADLINE_MS, "a trial", () => server.sh("rm /run/tried && echo yes"));
+    const old = await readUnits();
+
+    await server.sh(`skein upgrade ${unsteady} --timeout 10m >/dev/null 2>&1 &`);
+    await waitForTrial();
+    await server.crash();
+    await server.boot();
+    await server.waitForNode();
+    expect(await readUnits()).to.equal(old);
+
+    await server.sh(`! skein upgrade ${unsteady} --timeout 20s`);
+    await waitForTrial();
+    expect(await readUnits()).to.equal(old);
+
+    await server.sh(`skein upgrade ${findPackageRoot()}`);
+    await until(DEADLINE_MS, "the new units", () =>
+      server.sh("systemctl is-active skein-shutdown"),
+    );
+    const current = await readUnits();
+    // The old release cannot start within this time.
+    expect(await server.sh("! skein upgrade --rollback --timeout 1ms 2>&1")).to.include(
+      "had not started",
+    );
+    expect(await readUnits()).to.equal(current);
+
+    await server.sh("skein upgrade --rollback");
+    expect(await readUnits()).to.equal(old);
   });
 
   it("gets a new unit by an upgrade, keeps a drop-in, and reports an old move", async function () {

@@ -22,7 +22,6 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
-import { updateSystemdUnits } from "@skein/common/system/install/systemd-units";
 import { yieldToTasks } from "@skein/common/system/process/background";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
 import { removeResticSessions } from "@skein/common/system/restic/leftovers";
@@ -51,7 +50,11 @@ import { StandaloneEngine } from "./node/standalone-engine.ts";
 import { stopAddressBoundTasks } from "./node/stranded-tasks.ts";
 import type { PendingSwarmRequest, WaitForClusterOptions } from "./node/wait-for-cluster.ts";
 import { waitForCluster } from "./node/wait-for-cluster.ts";
-import { findOwnInstallation, readLastUpgrade } from "./upgrade/begin-upgrade.ts";
+import {
+  findOwnInstallation,
+  readLastUpgrade,
+  updateUnitsAfterTrial,
+} from "./upgrade/begin-upgrade.ts";
 
 /** Answers a `leave` request. It is called once the next server listens. */
 type PendingResponse = (() => void) | undefined;
@@ -123,8 +126,7 @@ function maintainInstallation(apiSocket: string, startLog: Log): void {
   if (installation === undefined) return;
   // A version on trial is rolled back if it keeps exiting, and the leader waits for that.
   if (readLastUpgrade(installation)?.state === "trying") exits?.reset();
-  // An upgrade is run by the previous version, which does not know this one's units.
-  updateSystemdUnits(installation).catch((error: unknown) =>
+  updateUnitsAfterTrial(installation).catch((error: unknown) =>
     startLog.write("error", "cannot update the systemd units", { error: errorMessage(error) }),
   );
   try {

@@ -1,13 +1,15 @@
 /** The worker's part of an upgrade: it stores the new version and starts upgrade-main.ts. */
 
 import { execFile, fork } from "node:child_process";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { UpgradeState } from "@skein/common/api/machine-info";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { INSTALLATION_ENV_VARIABLE, Installation } from "@skein/common/system/install/installation";
 import { readPackageTarball } from "@skein/common/system/install/package-tarball";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { updateSystemdUnits } from "@skein/common/system/install/systemd-units";
 
 /** Returns undefined if this worker was started by hand. */
 export function findOwnInstallation(): Installation | undefined {
@@ -21,6 +23,18 @@ export function readLastUpgrade(installation: Installation): UpgradeState | unde
   const last = installation.upgrade();
   if (last?.state !== "trying" || isRunning) return last;
   return { to: last.to, state: "failed", reason: "the upgrade was interrupted" };
+}
+
+/**
+ * An upgrade is run by the previous version, which does not know this one's units. They are written
+ * only once this version is kept, so neither a failure nor a power cut leaves them to the old one.
+ */
+export async function updateUnitsAfterTrial(installation: Installation): Promise<void> {
+  // The upgrade has its own deadline, and counts as failed if its process ends.
+  while (readLastUpgrade(installation)?.state === "trying") await sleep(UPGRADE_POLL_MS);
+
+  const isKept = installation.linked("current") === basename(findPackageRoot());
+  if (isKept) await updateSystemdUnits(installation);
 }
 
 /** Throws with a reason for the user. The node restarts when `proceed` is called. */
@@ -60,3 +74,5 @@ async function checkLoads(root: string): Promise<void> {
 
 /** Longest wait for a process to load, answer or end during an upgrade. */
 export const UPGRADE_STEP_MS = 30_000;
+/** Pause between checks of a node that restarts for an upgrade. */
+export const UPGRADE_POLL_MS = 100;

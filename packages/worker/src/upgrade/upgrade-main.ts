@@ -13,15 +13,18 @@ import { must } from "@skein/common/assert";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { sendHttpRequest } from "@skein/common/system/http/client";
 import { Installation } from "@skein/common/system/install/installation";
+import {
+  readSavedUnits,
+  readUnitFiles,
+  restoreSystemdUnits,
+} from "@skein/common/system/install/systemd-units";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
-import { UPGRADE_STEP_MS } from "./begin-upgrade.ts";
+import { UPGRADE_POLL_MS, UPGRADE_STEP_MS } from "./begin-upgrade.ts";
 
 /** A new version must stay ready this long, so that one that crashes early is rolled back. */
 const UPGRADE_STEADY_MS = 2000;
-/** Pause between checks of a node that restarts for an upgrade. */
-const UPGRADE_POLL_MS = 100;
 
 const [directory = "", to = "", withinMs = ""] = process.argv.slice(2);
 const installation = new Installation(directory);
@@ -31,6 +34,7 @@ const from = must(installation.linked("current"), "the current version");
 if (lockDirectory(directory).ok) await upgrade();
 
 async function upgrade(): Promise<void> {
+  const units = readUnitFiles(installation);
   installation.writeUpgrade({ to, state: "trying" });
   // The worker answers its client, and then closes the channel.
   process.send?.("begun");
@@ -41,12 +45,18 @@ async function upgrade(): Promise<void> {
     installation.prune();
     return installation.writeUpgrade({ to, state: "done" });
   }
+
+  const fault = await restoreSystemdUnits(installation, units).then(
+    () => "",
+    (error: Error) => `, and its systemd units were not restored: ${error.message}`,
+  );
   await restart();
-  installation.writeUpgrade({ to, state: "failed", reason });
+  installation.writeUpgrade({ to, state: "failed", reason: reason + fault });
 }
 
 /** Returns why the new version is rejected, or undefined if it is kept. */
 async function attempt(): Promise<string | undefined> {
+  await restoreSystemdUnits(installation, readSavedUnits(installation, to));
   installation.link("trial", to);
   await restart();
   const reason = await awaitSteady();

@@ -1,9 +1,11 @@
 /** The systemd units of an installed node. `skein install` writes them, and a new version too. */
 import { execFile } from "node:child_process";
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
+import * as v from "valibot";
 import { SHUTDOWN_TIMEOUT_MS } from "../../model/node-shutdown.ts";
+import { decodeJson } from "../../schema.ts";
 import { replaceFile } from "../fs/replace-file.ts";
 import type { Installation, InstallSettings } from "./installation.ts";
 
@@ -12,23 +14,76 @@ export const SHUTDOWN_UNIT_NAME = "skein-shutdown.service";
 /** Below a package's root. */
 export const STOP_TASKS_PATH = "packages/worker/dist/stop-tasks.mjs";
 
+const UNIT_NAMES = [SHUTDOWN_UNIT_NAME, SYSTEMD_UNIT_NAME];
+
 const isSystem = (): boolean => process.getuid?.() === 0;
 
+/** The texts of the units by name, and of `units.json`. An earlier release may lack some. */
+const unitFilesSchema = v.object({
+  units: v.record(v.string(), v.string()),
+  stamp: v.optional(v.string()),
+});
+export type UnitFiles = v.InferOutput<typeof unitFilesSchema>;
+
 /** Writes both units. `path` is that of the node's. */
-export async function writeSystemdUnits(
+export function writeSystemdUnits(
   installation: Installation,
   settings: InstallSettings,
   path: string,
 ): Promise<void> {
   const units = renderUnits(installation, settings);
+  return writeUnitFiles(installation, path, { units, stamp: JSON.stringify(units) });
+}
+
+async function writeUnitFiles(
+  installation: Installation,
+  path: string,
+  { units, stamp }: UnitFiles,
+): Promise<void> {
+  // Without the stamp, the next start repeats a write that was interrupted.
+  rmSync(locateStamp(installation), { force: true });
   mkdirSync(dirname(path), { recursive: true });
-  for (const [name, text] of Object.entries(units)) {
-    replaceFile(join(dirname(path), name), text);
-    chmodSync(join(dirname(path), name), 0o644);
+  for (const name of UNIT_NAMES) {
+    const [file, text] = [join(dirname(path), name), units[name]];
+    if (text === undefined) rmSync(file, { force: true });
+    else {
+      replaceFile(file, text);
+      chmodSync(file, 0o644);
+    }
   }
+
   await systemctl("daemon-reload");
-  await systemctl("start", "--no-block", SHUTDOWN_UNIT_NAME);
-  replaceFile(locateStamp(installation), JSON.stringify(units));
+  if (SHUTDOWN_UNIT_NAME in units) await systemctl("start", "--no-block", SHUTDOWN_UNIT_NAME);
+  if (stamp !== undefined) replaceFile(locateStamp(installation), stamp);
+}
+
+/** Returns undefined if the node has no unit. */
+export function readUnitFiles(installation: Installation): UnitFiles | undefined {
+  const path = installation.settings()?.unit;
+  if (path === undefined || !existsSync(path)) return undefined;
+
+  const units: UnitFiles["units"] = {};
+  for (const name of UNIT_NAMES) {
+    const text = readText(join(dirname(path), name));
+    if (text !== undefined) units[name] = text;
+  }
+  return { units, stamp: readText(locateStamp(installation)) };
+}
+
+/** The units that this build had, if its successor has replaced them. */
+export function readSavedUnits(installation: Installation, build: string): UnitFiles | undefined {
+  const text = readText(locateSavedUnits(installation, build));
+  return text === undefined ? undefined : decodeJson(unitFilesSchema, text);
+}
+
+export async function restoreSystemdUnits(
+  installation: Installation,
+  files: UnitFiles | undefined,
+): Promise<void> {
+  const path = installation.settings()?.unit;
+  if (path === undefined || files === undefined) return;
+  if (!isDeepStrictEqual(files, readUnitFiles(installation)))
+    await writeUnitFiles(installation, path, files);
 }
 
 /**
@@ -37,12 +92,19 @@ export async function writeSystemdUnits(
  */
 export async function updateSystemdUnits(installation: Installation): Promise<void> {
   const settings = installation.settings();
-  if (settings?.unit === undefined || !existsSync(settings.unit)) return;
-  const stamp = locateStamp(installation);
+  const present = readUnitFiles(installation);
+  if (settings?.unit === undefined || present === undefined) return;
   const wanted = renderUnits(installation, settings);
-  if (existsSync(stamp) && readFileSync(stamp, "utf8") === JSON.stringify(wanted)) return;
-  if (readFileSync(settings.unit, "utf8") !== wanted[SYSTEMD_UNIT_NAME])
+  if (present.stamp === JSON.stringify(wanted)) return;
+
+  if (present.units[SYSTEMD_UNIT_NAME] !== wanted[SYSTEMD_UNIT_NAME]) {
     copyFileSync(settings.unit, join(installation.directory, `${SYSTEMD_UNIT_NAME}.previous`));
+    // A release that leaves no stamp cannot write its own units after a rollback.
+    const previous = installation.linked("previous");
+    if (previous !== undefined && present.stamp === undefined) {
+      replaceFile(locateSavedUnits(installation, previous), JSON.stringify(present));
+    }
+  }
   await writeSystemdUnits(installation, settings, settings.unit);
 }
 
@@ -54,6 +116,14 @@ export async function systemctl(...args: readonly string[]): Promise<void> {
   await promisify(execFile)("systemctl", all, { env }).catch(({ stderr, message }) => {
     throw new Error(`systemctl ${all.join(" ")}: ${stderr?.trim() || message}`);
   });
+}
+
+function readText(path: string): string | undefined {
+  return existsSync(path) ? readFileSync(path, "utf8") : undefined;
+}
+
+function locateSavedUnits({ directory }: Installation, build: string): string {
+  return join(directory, `units-${build}.json`);
 }
 
 function locateStamp({ directory }: Installation): string {
