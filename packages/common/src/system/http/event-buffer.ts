@@ -12,6 +12,7 @@ import type { ServerResponse } from "node:http";
 import { type ApiEvent, formatEventLine, matchesEventFilters } from "../../api/engine-event.ts";
 import type { ListFilters } from "../../api/filters.ts";
 import { systemClock } from "../system-clock.ts";
+import { onceClosed } from "./disconnect.ts";
 import { waitForDrain } from "./drained.ts";
 
 /** Past events kept for `since`, for the whole cluster. Docker keeps 256 per node. */
@@ -93,7 +94,7 @@ export class ApiEventBuffer {
     const timer =
       until !== undefined && until > now ? systemClock().after(until - now, finish) : undefined;
     this.#readers.add(reader);
-    response.on("close", () => {
+    onceClosed(response, () => {
       timer?.cancel();
       this.#readers.delete(reader);
       this.#trim();

@@ -135,6 +135,7 @@ export function readBody(
     };
     request.on("error", aborted);
     request.on("close", aborted);
+    if (request.destroyed) aborted();
   });
 }
 
@@ -245,6 +246,7 @@ function tooLarge(maxBytes: number): { readonly ok: false; readonly error: Reque
 /** Resolves with undefined if the stream ends too early. Later bytes stay in the stream. */
 export function takeBytes(stream: Readable, count: number): Promise<Buffer | undefined> {
   if (count === 0) return Promise.resolve(Buffer.alloc(0));
+  if (!stream.readable) return Promise.resolve(undefined);
   return new Promise((resolve) => {
     const parts: Buffer[] = [];
     let bytes = 0;

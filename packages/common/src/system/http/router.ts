@@ -148,10 +148,10 @@ export function hijackConnection({ response, upgrade }: RouteRequest, contentTyp
 }
 
 /** Node.js leaves the body of an upgrade request in the socket: read Content-Length bytes. */
-async function readUpgradeBody(
+export async function readUpgradeBody(
   incoming: IncomingMessage,
   socket: Duplex,
-  maxBytes: number,
+  maxBytes = EXEC_BODY_BYTES_MAX,
 ): Promise<Checked<Buffer>> {
   const length = Number(incoming.headers["content-length"] ?? 0);
   if (incoming.headers["transfer-encoding"] !== undefined) {

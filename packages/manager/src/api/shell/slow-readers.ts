@@ -4,6 +4,7 @@
  */
 import type { ServerResponse } from "node:http";
 import type { RouteName } from "@skein/common/api/routes";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { ApiBackend } from "./backend.ts";
 
 /**
@@ -41,7 +42,7 @@ export class SlowReaderLimiter {
     if (this.#behind().length > SLOW_READERS_MAX) return false;
     this.#open.set(response, route);
     response.on("drain", () => this.#paused.delete(response));
-    response.once("close", () => {
+    onceClosed(response, () => {
       this.#open.delete(response);
       this.#paused.delete(response);
     });

@@ -23,6 +23,7 @@ import {
   RAW_STREAM_TYPE,
 } from "@skein/common/api/log-frame";
 import type { TaskId } from "@skein/common/ids";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { ApiException, type Reply, SENT_REPLY } from "@skein/common/system/http/reply";
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, hijackConnection, requireBody } from "@skein/common/system/http/router";
@@ -51,7 +52,7 @@ export async function attachContainer(
   );
   const closed = new AbortController();
   io.on("error", () => io.destroy());
-  io.once("close", () => closed.abort());
+  onceClosed(io, () => closed.abort());
   attached.add(container.taskId, io);
   const withStdin = hasQueryFlag(request, "stdin");
   const startInput = () =>
@@ -137,7 +138,7 @@ async function forwardInput(
   { container, tty, keys }: InputOptions,
 ) {
   const closed = new AbortController();
-  io.once("close", () => closed.abort());
+  onceClosed(io, () => closed.abort());
   if (!tty && container.spec.process.stdin !== true) return void io.resume();
   const standalone = deps.standalone.task(container.taskId);
   const input = isStandalone(container)
@@ -148,7 +149,7 @@ async function forwardInput(
       )
     : openInput(deps, container);
   if (input === undefined) return void io.resume();
-  if (!isStandalone(container)) io.once("close", () => input.destroy());
+  if (!isStandalone(container)) onceClosed(io, () => input.destroy());
   if (!tty) return void io.pipe(input);
   const scanner = new DetachKeyScanner(keys);
   io.on("data", (chunk: Buffer) => {
@@ -186,7 +187,7 @@ export class AttachedClients {
 
   add(taskId: TaskId, client: Writable): void {
     this.#open.set(client, taskId);
-    client.once("close", () => this.#open.delete(client));
+    onceClosed(client, () => this.#open.delete(client));
   }
 
   async drained(taskId: TaskId): Promise<void> {

@@ -8,6 +8,7 @@ import { applyImageChanges } from "@skein/common/dockerfile/changes";
 import { baseConfigSchema, type ImageSettings } from "@skein/common/dockerfile/stage-state";
 import { errorMessage } from "@skein/common/error-message";
 import { parsePinnedImage } from "@skein/common/image/reference";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { Reply } from "@skein/common/system/http/reply";
 import { ApiException, json, orThrow, SENT_REPLY } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest, requireBody } from "@skein/common/system/http/router";
@@ -124,7 +125,7 @@ async function openRequest(
   action: LayerRequest["action"],
 ): Promise<LayerRequest> {
   const closed = new AbortController();
-  response.once("close", () => closed.abort(new Error("the client left")));
+  onceClosed(response, () => closed.abort(new Error("the client left")));
   const container = await requireAfterStart(deps, subject);
   const digest = parsePinnedImage(container.spec.process.image)?.digest;
   if (digest !== undefined) return { action, container, digest, signal: closed.signal };

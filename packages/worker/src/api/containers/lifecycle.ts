@@ -16,6 +16,7 @@ import {
 } from "@skein/common/api/container";
 import type { TaskId } from "@skein/common/ids";
 import { normalizeSignal, type SignalName } from "@skein/common/model/signals";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import {
   ApiException,
   empty,
@@ -130,7 +131,7 @@ export function waitContainer(
   };
   return streamReply(JSON_CONTENT_TYPE, async (response) => {
     const closed = new AbortController();
-    response.once("close", () => closed.abort());
+    onceClosed(response, () => closed.abort());
     if (["", "not-running"].includes(condition)) await waitForStart(deps, taskId);
     const code = await waitForTasks(deps, findExitCode, closed.signal);
     if (code === undefined) return;

@@ -11,6 +11,7 @@ import {
   RAW_STREAM_TYPE,
 } from "@skein/common/api/log-frame";
 import { listLogAttributes } from "@skein/common/model/log-attributes";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { errorReply, orThrow, type Reply, streamReply } from "@skein/common/system/http/reply";
 import type { RouteRequest } from "@skein/common/system/http/router";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
@@ -80,5 +81,5 @@ export function streamLogLines(
     queuedBytes: () => out.writableLength + frameBytes,
     begins,
   });
-  out.once("close", () => session.close());
+  onceClosed(out, () => session.close());
 }

@@ -11,6 +11,7 @@ import { apiError, type Checked } from "@skein/common/api/api-error";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { Reply } from "@skein/common/system/http/reply";
 import { empty, errorReply, orThrow, streamReply } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
@@ -112,7 +113,7 @@ function runTar(response: ServerResponse, program: ExecProgram, tarArgs: readonl
   tar.stderr.on("data", (chunk: Buffer) => {
     stderr = (stderr + chunk.toString()).slice(0, 1000);
   });
-  response.on("close", () => tar.kill());
+  onceClosed(response, () => tar.kill());
   const explain = (code: number | null): string => {
     const line = stderr.split("\n", 1)[0] || `tar exited with code ${code}`;
     if (!/denied|not permitted/.test(line) || program.user === undefined) return line;

@@ -12,6 +12,7 @@ import {
   RAW_STREAM_TYPE,
 } from "@skein/common/api/log-frame";
 import { fail, ok, type Result } from "@skein/common/result";
+import { closeWhenClientLeaves, onceClosed } from "@skein/common/system/http/disconnect";
 import {
   ApiException,
   empty,
@@ -118,6 +119,7 @@ export async function startExec(
     request,
     isRaw ? RAW_STREAM_TYPE : getStreamContentType(request.apiVersion),
   );
+  io.on("error", () => undefined);
   await sleep(HIJACK_PAUSE_MS);
   const child = await start();
   if (child.ok) connect(exec, io, child.value, isRaw);
@@ -209,10 +211,10 @@ function connect(exec: ExecInstance, io: Duplex, child: ChildProcess, isRaw: boo
   child.on("error", finish);
   // Its children may hold the output open, but the client waits only for the program itself.
   child.on("exit", () => setTimeout(finish, EXEC_DRAIN_MS).unref());
-  io.on("error", () => undefined);
-  io.on("close", () => {
-    // When the client disconnects, a terminal hangs up. A plain program runs on, as in Docker.
-    if (exec.state === "running" && spec.tty && !detached.has(exec)) hangUp(child);
+  if (spec.tty) closeWhenClientLeaves(io);
+  onceClosed(io, () => {
+    // An interactive terminal hangs up. Any other program runs on, as in Docker.
+    if (exec.state === "running" && spec.tty && spec.stdin && !detached.has(exec)) hangUp(child);
     child.stdout?.resume();
     child.stderr?.resume();
     if (!spec.tty) child.stdin?.end();
@@ -222,8 +224,9 @@ function connect(exec: ExecInstance, io: Duplex, child: ChildProcess, isRaw: boo
 const detached = new WeakSet<ExecInstance>();
 
 function hangUp(child: ChildProcess): void {
-  // The child leads a session, so it has its own process group.
-  if (child.pid !== undefined) killProcessGroup(child.pid, "SIGHUP");
+  // `script` leads a process group, and blocks SIGHUP. Its end closes the terminal, and the kernel
+  // then sends that signal to the program.
+  if (child.pid !== undefined) killProcessGroup(child.pid, "SIGKILL");
 }
 
 function copyOut(
@@ -257,6 +260,7 @@ function copyIn(exec: ExecInstance, io: Duplex, child: ChildProcess): void {
     detached.add(exec);
     io.end();
   });
+  if (io.readableEnded) stdin.end();
   io.on("end", () => {
     if (!detached.has(exec)) stdin.end();
   });

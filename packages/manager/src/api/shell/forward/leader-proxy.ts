@@ -10,6 +10,7 @@ import { FORWARDED_HEADER, NOT_LEADER_HEADER } from "@skein/common/api/manager-h
 import type { RouteName } from "@skein/common/api/routes";
 import type { RequestId } from "@skein/common/ids";
 import { fail, ok } from "@skein/common/result";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { REQUEST_ID_HEADER, sendBufferedReply } from "@skein/common/system/http/reply";
 import { FORWARD_HEADERS_TIMEOUT_MS, FORWARD_LEADER_POLL_MS } from "../../../limits.ts";
 import { NodeHttpAgent } from "../../../replication/shell/stream-agent.ts";
@@ -171,7 +172,7 @@ export function relayResponse(incoming: IncomingMessage, response: ServerRespons
     // Abort if the source breaks. After a clean end the client would think the body complete.
     incoming.on("error", () => response.destroy());
     incoming.on("aborted", () => response.destroy());
-    response.on("close", () => {
+    onceClosed(response, () => {
       incoming.destroy();
       done();
     });

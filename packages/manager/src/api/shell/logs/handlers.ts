@@ -30,6 +30,7 @@ import { nodeId as asNodeId, taskId as asTaskId } from "@skein/common/ids";
 import { type LogAttribute, listLogAttributes } from "@skein/common/model/log-attributes";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { Reply } from "@skein/common/system/http/reply";
 import { orThrow } from "@skein/common/system/http/reply";
 import { readCopiedLines } from "../../../log-copies/copied-lines.ts";
@@ -205,7 +206,7 @@ class LogStream {
         this.#openNew(fromStart);
         this.#endWhenDone();
       }, LOG_FOLLOW_POLL_MS);
-      this.#response.once("close", () => clearInterval(poll));
+      onceClosed(this.#response, () => clearInterval(poll));
     }
   }
 

@@ -4,6 +4,7 @@ import type { LogLine, LogQuery } from "@skein/common/api/log-frame";
 import { formatWallTime } from "@skein/common/api/time";
 import { nodeId as asNodeId } from "@skein/common/ids";
 import { type Task, taskName } from "@skein/common/model/task";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import { type CopiedLogLines, readCopiedLines } from "../../../log-copies/copied-lines.ts";
 import { LOG_BATCH_BYTES } from "../../limits.ts";
@@ -40,13 +41,14 @@ export class LogResponseWriter {
     this.#budget = budget;
     this.#response = response;
     response.on("error", () => response.destroy());
-    response.once("close", () => {
+    onceClosed(response, () => {
       for (const source of this.#sources) source.close("no longer wanted");
     });
   }
 
   /** Copies a node's log. Resolves to why it is incomplete, unless the client has left. */
   async copy({ nodeId, request, nodes, format }: NodeLogSource): Promise<string | undefined> {
+    if (this.#response.destroyed) return undefined;
     const window = Math.max(LOG_NODE_WINDOW_BYTES_MIN, Math.floor(LOG_WINDOW_BYTES / nodes));
     const source = new WorkerLogStream(this.#backend, nodeId, { ...request, window });
     this.#sources.add(source);

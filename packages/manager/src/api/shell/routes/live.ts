@@ -8,6 +8,7 @@
 import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LiveRaftEvent, LiveStreamLine } from "@skein/common/api/live";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { errorReply } from "@skein/common/system/http/reply";
 import { ChangedRowTracker } from "../../live/cluster-rows.ts";
 import { LIVE_WATCHERS_MAX } from "../../live/limits.ts";
@@ -148,7 +149,7 @@ class LiveStream {
     const raft = this.#raft.watch(() => this.#changed());
     this.#wait(LIVE_HEARTBEAT_MS);
     watchers += 1;
-    this.#response.once("close", () => {
+    onceClosed(this.#response, () => {
       watchers -= 1;
       this.#closed.abort();
       clearTimeout(this.#timer);

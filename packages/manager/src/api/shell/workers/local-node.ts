@@ -12,6 +12,7 @@ import { FORWARDED_HEADER } from "@skein/common/api/manager-headers";
 import { networkCreateShape } from "@skein/common/api/network-request";
 import { type NodeId, nodeId } from "@skein/common/ids";
 import { decodeWith } from "@skein/common/schema";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { empty, errorReply, json, type Reply } from "@skein/common/system/http/reply";
 import * as v from "valibot";
 import {
@@ -133,7 +134,7 @@ export async function relayStandaloneEvents(
   if (!query.get("since")) query.set("since", (backend.wall() / 1000).toFixed(3));
   const path = `/events?${query}`;
   const closed = new AbortController();
-  response.once("close", () => closed.abort());
+  onceClosed(response, () => closed.abort());
   try {
     const input = await openNodeRequest(backend, { host, path, signal: closed.signal });
     // A worker cuts off a reader that is too far behind. The client must notice that gap.

@@ -19,9 +19,12 @@ import type { RouteMatch } from "@skein/common/api/match-route";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import { taskName } from "@skein/common/model/task";
 import { ok } from "@skein/common/result";
+import { decodeJson } from "@skein/common/schema";
+import { closeWhenClientLeaves, onceClosed } from "@skein/common/system/http/disconnect";
 import { sendReply } from "@skein/common/system/http/reply";
-import { createResponseOn } from "@skein/common/system/http/router";
+import { createResponseOn, readUpgradeBody } from "@skein/common/system/http/router";
 import { pollUntil } from "@skein/common/system/poll";
+import * as v from "valibot";
 import { LEADER_POLL_MS } from "../../../limits.ts";
 import { NodeHttpAgent } from "../../../replication/shell/stream-agent.ts";
 import { resolveNode } from "../../resolve.ts";
@@ -84,11 +87,12 @@ export class TaskProxy {
   }
 
   /**
-   * Pipes the client's raw connection to the node without parsing either side. Resolves to 101, or
-   * to the status of the error.
+   * Pipes the client's raw connection to the node unchanged. Resolves to 101, or to the status of
+   * the error.
    */
   async upgrade(match: RouteMatch, incoming: IncomingMessage, client: Duplex): Promise<number> {
-    const target = await this.#find(match);
+    const body = await readExecStart(match, incoming, client);
+    const target = body.ok ? await this.#find(match) : body;
     const stream = target.ok
       ? await this.#dial(target.value)
       : apiError(target.error.status, target.error.code, target.error.message);
@@ -98,6 +102,7 @@ export class TaskProxy {
       return stream.error.status;
     }
     stream.value.write(requestHead(incoming));
+    if (body.ok && body.value.length > 0) stream.value.write(body.value);
     join(client, stream.value);
     return 101;
   }
@@ -168,7 +173,7 @@ export class TaskProxy {
         ...(url === undefined ? {} : { path: url }),
         headers: stripHopByHopHeaders(headers),
       });
-      response.once("close", () => outgoing.destroy());
+      onceClosed(response, () => outgoing.destroy());
       outgoing.on("response", (upstream) => {
         void relayResponse(upstream, response).then(() => resolve(undefined));
       });
@@ -210,6 +215,21 @@ function findExec(rows: Iterable<ContainerInfo>, execId: string): Checked<Contai
   return apiError(404, "exec-not-found", `No such exec instance: ${execId}`);
 }
 
+const terminalStartSchema = v.object({ Tty: v.literal(true) });
+
+/** Takes the body of an exec's start. Only this process can see that a terminal's client left. */
+async function readExecStart(
+  { route }: RouteMatch,
+  incoming: IncomingMessage,
+  client: Duplex,
+): Promise<Checked<Buffer>> {
+  if (route.name !== "exec-start") return ok(Buffer.alloc(0));
+
+  const body = await readUpgradeBody(incoming, client);
+  if (body.ok && decodeJson(terminalStartSchema, String(body.value))) closeWhenClientLeaves(client);
+  return body;
+}
+
 /** Rebuilds the request line and headers unchanged, as if the client had called the worker. */
 function requestHead(incoming: IncomingMessage): string {
   const { method = "GET", url = "/", rawHeaders } = incoming;
@@ -230,5 +250,5 @@ function join(a: Duplex, b: Duplex): void {
   a.on("error", breakBoth);
   b.on("error", breakBoth);
   // If the client vanishes without ending its stream, the program at the other end must be told.
-  a.on("close", () => b.destroy());
+  onceClosed(a, () => b.destroy());
 }
