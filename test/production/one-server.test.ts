@@ -31,8 +31,9 @@ const EXITS_WHEN_READY = `setInterval(() => {
 
 describe("one server", function () {
   this.timeout(5 * DEADLINE_MS);
-  const hosts = new BridgedHosts(1);
+  const hosts = new BridgedHosts(2);
   let server: Server;
+  let manager: Server | undefined;
   let release: BuiltRelease | undefined;
 
   const init = () => server.sh(`docker swarm init --advertise-addr ${server.address}`);
@@ -59,6 +60,8 @@ describe("one server", function () {
   afterEach(async function () {
     if (this.currentTest?.state === "failed") console.log(server.log.slice(-6000));
     await server.remove();
+    await manager?.remove();
+    manager = undefined;
     await hosts.remove();
     release?.remove();
   });
@@ -119,17 +122,24 @@ describe("one server", function () {
     const unsteady = `${release.root}/unsteady.tgz`;
     writeFileSync(unsteady, await buildTarball("9.0.0", EXITS_WHEN_READY));
     await server.sh(
-      `${release.root}/${CLI} install; echo '# edited' >>${UNIT}; systemctl daemon-reload`,
+      `${release.root}/${CLI} install; echo '# edited' >>${UNIT}
+      sync ${UNIT}; systemctl daemon-reload`,
     );
+    // A manager on the old release keeps the cluster's formats old, so the node can go back.
+    manager = new Server("manager", hosts, 2);
+    await manager.sh(`${release.root}/${CLI} install
+      docker swarm init --advertise-addr ${manager.address}`);
+    const token = (await manager.sh("docker swarm join-token -q worker")).trim();
+    await server.sh(`docker swarm join --token ${token} ${manager.address}:2377`);
     const readUnits = () =>
       server.sh(`cat /etc/systemd/system/skein*.service; systemctl show skein -p NeedDaemonReload`);
     const waitForTrial = () =>
       until(DEADLINE_MS, "a trial", () => server.sh("rm /run/tried && echo yes"));
     const old = await readUnits();
 
-    await server.sh(`skein upgrade ${unsteady} --timeout 10m >/dev/null 2>&1 &`);
+    server.sh(`skein upgrade ${unsteady} --timeout 10m`).catch(() => undefined);
     await waitForTrial();
-    await server.crash();
+    await server.cutPower();
     await server.boot();
     await server.waitForNode();
     expect(await readUnits()).to.equal(old);

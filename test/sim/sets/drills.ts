@@ -110,6 +110,8 @@ function putDiskBack(sim: SetWorld): void {
   node.lose();
   sim.oldDisks.putBack(sim.disk(node.name));
   node.startAll();
+  // A directory that no task has written to is not put back.
+  if (!set.directories.some(({ identity }) => sim.oldDisks.reverted.has(identity))) return;
   waitFor(sim, `an older disk in ${node.name}`, () => {
     const isKept = reread(sim, set).retired.some(
       ({ id, isNewer }) => isNewer && id === set.standby?.id,
