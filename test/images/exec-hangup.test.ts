@@ -77,7 +77,7 @@ describe("an exec with a terminal", function () {
       });
     });
 
-    it("goes on if it takes no input, or its client detaches or closes only the input", async () => {
+    it("goes on if it takes no input, or its client detaches or only ends the input", async () => {
       const detached = await start(id, "echo ready; exec busybox sleep 99");
       await detached.shows("ready");
       await once(detached.client.end("\x10\x11"), "close");
