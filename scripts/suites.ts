@@ -117,6 +117,7 @@ const ONLY_LONG = [
   "test/failures/random.test.ts", // test/chaos, and a test for each of its faults
   "test/failures/replay.test.ts", // packages/replay, and test/sim/recorded-machines.test.ts
   "test/images/eviction.test.ts", // store/evictable.test.ts, and bundle-transfer.test.ts
+  "test/images/low-disk-updates.test.ts", // orchestrator/prefetch.test.ts, images/registry.test.ts
   "test/images/incremental-build.test.ts", // build/stamps.test.ts, builder/copy-parts.test.ts
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts

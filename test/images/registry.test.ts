@@ -108,9 +108,10 @@ describe(`images and a registry${MISSING.map((name) => ` (needs ${name})`).join(
       join(cluster.stateDir, "worker-1"),
       nodeId(cluster.node("worker-1").id),
     );
-    expect(
-      layers.map((layer) => existsSync(layerPath(location, computeDigest(layer)))),
-    ).to.deep.equal([true, true]);
+    expect(layers).to.have.length(2);
+    await until(60_000, "the worker has the layers", () =>
+      layers.every((layer) => existsSync(layerPath(location, computeDigest(layer)))),
+    );
     await docker("service update -d --reserve-cpu 0 web");
     expect(await pinned()).to.include(await digestAt(app));
     await logs(/two/);

@@ -53,6 +53,7 @@ import { RaftObserver } from "./api/live/raft-watch.ts";
 import { AlertNotifier } from "./api/shell/alerts/notifier.ts";
 import type { ApiBackend } from "./api/shell/backend.ts";
 import { createApiBackend } from "./api/shell/manager-backend.ts";
+import { prefetchUpdates } from "./api/shell/prefetcher.ts";
 import { type ApiServer, serveApi } from "./api/shell/server.ts";
 import { pollTrials } from "./api/shell/trial-poller.ts";
 import { OffsiteLoader } from "./backups/shell/offsite-loader.ts";
@@ -146,6 +147,7 @@ async function main(): Promise<void> {
   });
   await startManager(manager);
   pollTrials(backend);
+  prefetchUpdates(backend);
   new ScheduledBackups(backend, stateDir).start();
   manager.store.onChange((changes) => offsite?.changed(changes));
   offsite.changed();

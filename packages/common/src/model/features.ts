@@ -129,6 +129,8 @@ export const FEATURES = {
   eviction: 16,
   /** A volume set's `isAutomatic` and `released`. */
   releasedStandbys: 16,
+  /** A service's `prefetched`, and `diskReserve` in a node's description. */
+  prefetch: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

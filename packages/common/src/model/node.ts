@@ -80,6 +80,8 @@ export const nodeDescriptionSchema = v.object({
   diskFull: v.exactOptional(v.literal(true)),
   /** The disk of its state directory is nearly full. Since command version 6. */
   diskLow: v.exactOptional(v.literal(true)),
+  /** Only the disk's reserve is left, so it unpacks nothing new. Since command version 16. */
+  diskReserve: v.exactOptional(v.literal(true)),
   /** Why the node lacks a limit or a kind of isolation. Stored since command version 6. */
   faults: v.exactOptional(machineFaultsSchema),
   /** The bind mounts and anonymous volumes that hold data. Since command version 13. */

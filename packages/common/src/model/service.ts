@@ -1,7 +1,7 @@
 /** A service: what the user wants. The spec is stored as sent, never changed by the system. */
 
 import * as v from "valibot";
-import type { ServiceId, TaskId } from "../ids.ts";
+import type { NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap, strings, text } from "../schema.ts";
 import { serviceDomainSchema } from "./domain.ts";
 import { logDriverSchema } from "./log-driver.ts";
@@ -214,8 +214,11 @@ export const updateStatusSchema = v.object({
   failedTask: v.exactOptional(id<TaskId>()),
   /** Why it failed. The task may recover, or be deleted. Since command version 14. */
   reason: v.exactOptional(shortText),
-  /** Set if the task still ran when it failed the update. Since command version 16. */
-  cause: v.exactOptional(v.picklist(["deadline", "requests"])),
+  /**
+   * Set if the task still ran when it failed the update. With `successor` it is an old task, whose
+   * successor could not have started. Since command version 16.
+   */
+  cause: v.exactOptional(v.picklist(["deadline", "requests", "successor"])),
 });
 export type UpdateStatus = Decoded<typeof updateStatusSchema>;
 
@@ -280,6 +283,10 @@ export const heldChangeSchema = v.object({
 });
 export type HeldChange = Decoded<typeof heldChangeSchema>;
 
+export const prefetchResultsSchema = v.array(
+  v.object({ nodeId: id<NodeId>(), error: v.exactOptional(shortText) }),
+);
+
 export const serviceSchema = v.object({
   id: id<ServiceId>(),
   /** Index of the last write. */
@@ -306,6 +313,8 @@ export const serviceSchema = v.object({
   ingressAddress: v.exactOptional(shortText),
   updateStatus: v.exactOptional(updateStatusSchema),
   trial: v.exactOptional(trialSchema),
+  /** Whether each node has unpacked the update's image and bundles. Since command version 16. */
+  prefetched: v.exactOptional(prefetchResultsSchema),
   /** The state of a blue-green cutover. If absent, tasks of every version get traffic. */
   traffic: v.exactOptional(blueGreenTrafficSchema),
   job: v.exactOptional(jobStatusSchema),

@@ -73,6 +73,8 @@ export const assignmentSchema = v.object({
   restartable: v.exactOptional(flag),
   /** Its volumes can be promoted on another node, so after a reboot it waits for a leader. */
   hasStandby: v.exactOptional(v.literal(true)),
+  /** Its image and bundles may use the disk's reserve. */
+  mayUseReserve: v.exactOptional(v.literal(true)),
   address: v.exactOptional(shortText),
   generic: v.exactOptional(stringMap),
   /** See `Service.dockerDefaults`. */

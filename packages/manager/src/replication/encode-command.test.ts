@@ -119,6 +119,7 @@ describe("a command as an entry", () => {
     const fill = { kind: "fill-slots", serviceId: serviceId("web"), items: [slot] } as const;
     const pairs: readonly (readonly [Command, Command])[] = [
       [join, { ...join, description: { ...join.description, retiredMounts: ["db:/a"] } }],
+      [join, { ...join, description: { ...join.description, diskReserve: true } }],
       [ended, { ...ended, items }],
       [down, { ...down, keepsExiting: true }],
       [fill, { ...fill, items: [{ ...slot, stoppedLocally: true }] }],

@@ -28,6 +28,7 @@ const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
   "set-attachments": "attachments",
   "report-backup": "backups",
   "report-offsite": "volumeSets",
+  "report-prefetch": "prefetch",
   "report-trial": "trials",
   "report-volumes": "volumes",
   "retire-volume": "volumes",
@@ -180,7 +181,7 @@ export function stripNewerFields(command: Command, version: number): Command {
   }
   if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
   if (version >= FEATURES.retiredMounts) return command;
-  const { retiredMounts: _retired, ...checked } = command.description;
+  const { retiredMounts: _retired, diskReserve: _reserve, ...checked } = command.description;
   if (version >= FEATURES.backupChecks) return { ...command, description: checked };
   const { mounts: _mounts, ...older } = checked;
   if (version >= FEATURES.machineFaults) return { ...command, description: older };

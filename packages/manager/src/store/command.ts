@@ -35,6 +35,7 @@ import {
 import { secretSpecSchema } from "@skein/common/model/secret";
 import {
   heldChangeSchema,
+  prefetchResultsSchema,
   serviceSpecSchema,
   updateStatusSchema,
 } from "@skein/common/model/service";
@@ -176,6 +177,13 @@ const simpleCommandSchema = variant("kind", [
     kind: v.literal("report-trial"),
     serviceId: id<ServiceId>(),
     trial: v.omit(trialSchema, ["durationMs"]),
+  }),
+  /** Adds results to `Service.prefetched`. A no-op if the spec has changed. */
+  v.object({
+    kind: v.literal("report-prefetch"),
+    serviceId: id<ServiceId>(),
+    specIndex: count,
+    items: prefetchResultsSchema,
   }),
   /** Stores a change that waits for other services. Without `change`, discards the stored one. */
   v.object({

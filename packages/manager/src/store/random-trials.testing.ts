@@ -1,5 +1,5 @@
 /** For tests only: random commands that start a trial, and act while it is open. */
-import { taskId } from "@skein/common/ids";
+import { nodeId, taskId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import { isTrialOpen } from "@skein/common/model/trial";
 import type { Command } from "./command.ts";
@@ -28,12 +28,17 @@ export function drawTrialCommand(view: ClusterView, { a, b, flag }: Draw): Comma
   const status = { state: "paused", startedAt: 0, message: "", cause: "requests" } as const;
   const tally = { requests: a + b, failures: b };
   const evidence = { new: tally, old: tally, alone: tally };
+  const items = [{ nodeId: nodeId(`n${b % 2}`), ...(flag && { error: "no room" }) }];
+  const completed = { ...status, state: "completed", completedAt: 0 } as const;
   const commands: readonly Command[] = [
     { ...write, spec: service.spec },
     { kind: "set-update-status", serviceId, specIndex, status, rollback: false },
     { kind: "fill-slots", serviceId, items: [{ ...item, desired: "running", keepsVersion: true }] },
     { kind: "report-trial", serviceId, trial: { since: trial.since + Number(flag), evidence } },
     { kind: "report-trial", serviceId, trial: { since: trial.since, ended: true } },
+    { kind: "report-prefetch", serviceId, specIndex, items },
+    { kind: "report-prefetch", serviceId, specIndex: specIndex - Number(flag), items },
+    { kind: "set-update-status", serviceId, specIndex, status: completed, rollback: false },
   ];
   return commands[a % commands.length];
 }

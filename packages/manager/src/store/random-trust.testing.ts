@@ -76,7 +76,7 @@ export function certified(view: ClusterView, { a, b }: Pick<Draw, "a" | "b">): N
   const mounts = [{ name: "/srv" }, { name: "db:/data", serviceId: serviceId(`s${a % 4}`) }];
   const hasMounts = b % 3 > 0 && hasFeature(view.cluster, "backupChecks");
   const hasRetired = a % 3 > 0 && hasFeature(view.cluster, "retiredMounts");
-  const retired = hasRetired && { retiredMounts: ["db:/data"] };
+  const retired = hasRetired && { retiredMounts: ["db:/data"], diskReserve: true as const };
   return { ...describeNode(pick(b)), ...tls, ...retired, ...(hasMounts && { mounts }) };
 }
 

@@ -136,9 +136,8 @@ function toResult({ accepted, refusal }: CachedResponse): Result<CommandResult, 
 function describeRequest(command: Command): string {
   const { kind } = command;
   if (isAboutNode(command)) return `${kind} ${command.nodeId}`;
+  if (command.kind === "init-cluster") return `${kind} ${command.cluster.name}`;
   switch (command.kind) {
-    case "init-cluster":
-      return `${kind} ${command.cluster.name}`;
     case "create-service":
     case "create-config":
     case "create-secret":
@@ -163,6 +162,7 @@ function describeRequest(command: Command): string {
     case "release-service":
     case "remove-service":
     case "forget-service":
+    case "report-prefetch":
     case "report-trial":
     case "set-update-status":
     case "fill-slots":

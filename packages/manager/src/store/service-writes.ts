@@ -50,7 +50,8 @@ export function changeServiceSpec(
   if (!ports.ok) return ports;
   const vips = assignVips(draft, change.spec, service);
   if (!vips.ok) return vips;
-  const { updateStatus: _cleared, vips: _vips, traffic: _held, trial: _trial, ...rest } = service;
+  const { updateStatus: _cleared, vips: _vips, traffic: _held, trial: _trial, ...kept } = service;
+  const { prefetched: _prefetched, ...rest } = kept;
   const isDirty =
     !isDeepEqual(withoutPlacement(change.spec.task), withoutPlacement(service.spec.task)) ||
     !isDeepEqual(ports.value, service.ports);

@@ -109,6 +109,7 @@ function buildExpanded(
     ...optional("files", files.value),
     ...buildFileSystemSpec(assignment, given),
     ...optional("networks", assignment.networks ?? (hasOwnNetwork(defaults) ? [] : undefined)),
+    ...optional("mayUseReserve", assignment.mayUseReserve),
     ...optional("image", own?.value.image),
     ...optional(
       "bundle",

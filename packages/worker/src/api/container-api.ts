@@ -178,11 +178,25 @@ export function createBugReporter(report: (error: unknown) => void): RouterOptio
   };
 }
 
-/** Fetches an image at a manager's request, before a rolling update stops the first task. */
-async function unpackImage({ images }: ContainerDeps, { subject }: RouteRequest): Promise<Reply> {
+/** Fetches an image or bundle before an update stops a task. An older manager names no holder. */
+async function unpackImage(
+  { images, fetcher }: ContainerDeps,
+  { subject, query }: RouteRequest,
+): Promise<Reply> {
   const reject = (status: number, reason: string) =>
     errorReply(status, "image-not-fetched", `Cannot fetch image ${subject}: ${reason}`);
   if (!isSha256Digest(subject)) return reject(400, "the reference must be a digest");
+
+  const holder = query.get("holder");
+  if (holder !== null && fetcher !== undefined) {
+    const named = query.get("kind");
+    const kind = named === "program" || named === "mount" ? named : "image";
+    const priority = query.get("priority") === "urgent" ? "urgent" : "normal";
+    return fetcher.prefetch(holder, { kind, digest: subject }, priority).then(
+      () => json({}),
+      (error: Error) => json({ Error: error.message }),
+    );
+  }
   return images.unpack(subject).then(
     (layers) => json({ Layers: layers.length }),
     (error: Error) => reject(503, error.message),

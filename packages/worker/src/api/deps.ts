@@ -18,6 +18,7 @@ import type { AgentTask } from "../agent/task.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import type { Worker } from "../agent/worker.ts";
 import type { ImageBuilder } from "../builder/builder.ts";
+import type { ContentFetcher } from "../bundles/content-fetcher.ts";
 import { type AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
@@ -26,6 +27,8 @@ import type { StandaloneRuntime } from "../standalone/runtime.ts";
 export interface ContainerDeps {
   readonly config: Pick<NodeConfig, "name" | "nodeId"> & Partial<Pick<NodeConfig, "local">>;
   readonly images: NodeImageService;
+  /** Absent outside a cluster. */
+  readonly fetcher?: ContentFetcher;
   readonly builder: Pick<
     ImageBuilder,
     "build" | "listStamps" | "prune" | "usage" | "readContainer"

@@ -24,6 +24,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
+import type { WritePriority } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -33,6 +34,7 @@ import { fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { removeTree, unpackBundleArchive } from "@skein/common/system/bundle/unpack";
+import { NoRoomError } from "@skein/common/system/fs/disk-space";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import { BUNDLE_COPY_INFIX } from "../engine/bundle-copy.ts";
 import { MOUNTED_BUNDLES } from "../engine/engine.ts";
@@ -75,9 +77,15 @@ export class BundleCache {
 
   /**
    * Resolves to undefined once the bundle is unpacked, or to the reason why it failed. Concurrent
-   * callers share one fetch. `fetching` is called if the caller has to wait for one.
+   * callers share one fetch. `fetching` is called if the caller has to wait for one. Throws a
+   * `NoRoomError` if the disk policy refuses.
    */
-  open(digest: string, fetching: () => void, isProgram = false): Promise<string | undefined> {
+  open(
+    digest: string,
+    fetching: () => void,
+    isProgram = false,
+    priority?: WritePriority,
+  ): Promise<string | undefined> {
     const key = digest.replace("sha256:", "");
     this.#usedAt.set(key, this.#options.clock.now());
     const path = join(isProgram ? this.directory : this.#mounted, key);
@@ -86,8 +94,10 @@ export class BundleCache {
       fetching();
       return found;
     }
-    const opening = this.#open(path, digest, fetching)
-      .catch((error: unknown) => errorMessage(error))
+    const opening = this.#open(path, digest, fetching, priority)
+      .catch((error: unknown) =>
+        error instanceof NoRoomError ? Promise.reject(error) : errorMessage(error),
+      )
       .finally(() => this.#opening.delete(path));
     this.#opening.set(path, opening);
     return opening;
@@ -154,7 +164,12 @@ export class BundleCache {
     }
   }
 
-  async #open(path: string, digest: string, fetching: () => void): Promise<string | undefined> {
+  async #open(
+    path: string,
+    digest: string,
+    fetching: () => void,
+    priority?: WritePriority,
+  ): Promise<string | undefined> {
     const { directory, log, metrics } = this.#options;
     // Removes only a link of `closeMountedBundles`, which a task's user could not follow.
     await fs.unlink(path).catch(() => undefined);
@@ -173,7 +188,12 @@ export class BundleCache {
     for (let tries = 1; tries <= BUNDLE_TRIES_MAX; tries += 1) {
       const incoming = `${path}.incoming-${randomUUID()}`;
       const archive = local ? packDirectory(closed, local) : fetchArchive(this.#options, digest);
-      const unpacked = await unpackBundleArchive(archive, incoming);
+      const unpacked = await unpackBundleArchive(archive, incoming, priority).catch(
+        async (error: unknown) => {
+          await removeTree(incoming);
+          throw error;
+        },
+      );
       const isIntact = unpacked.ok && unpacked.value.digest === digest;
       if (isIntact) await fs.rename(incoming, path);
       else await removeTree(incoming);

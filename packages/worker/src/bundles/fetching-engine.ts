@@ -5,26 +5,20 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
+import { describeContent, type TaskContent } from "@skein/common/image/task-content";
+import { NoRoomError } from "@skein/common/system/fs/disk-space";
 import type { EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
 import { withFullDiskCause } from "../engine/node-failure.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
-import type { NodeImageService } from "../images/node-images.ts";
-import type { BundleCache } from "./bundle-cache.ts";
+import type { ContentFetcher } from "./content-fetcher.ts";
 
 /** How often a task checks for the disk that it waits for. */
 const DISK_POLL_MS = 500;
 
-type Needed = NonNullable<RunSpec["bundle"]> & {
-  readonly isImage?: boolean;
-  readonly isProgram?: boolean;
-};
-
-function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly Needed[] {
+function listNeeded({ bundle, image, mounts = [] }: RunSpec): readonly TaskContent[] {
   const mounted = mounts.flatMap((mount) => (mount.kind === "bind" && mount.bundle) || []);
-  return [
-    ...(bundle === undefined ? [] : [{ ...bundle, isImage: image !== undefined, isProgram: true }]),
-    ...new Map(mounted.map((one) => [one.digest, one])).values(),
-  ];
+  const needed = mounted.map((one): TaskContent => ({ kind: "mount", ...one }));
+  return bundle ? [{ kind: image ? "image" : "program", ...bundle }, ...needed] : needed;
 }
 
 /** Reports each new reason to wait. Resolves to the reason to reject the task, if there is one. */
@@ -48,7 +42,7 @@ async function awaitDisks(
 
 export function withBundleFetching(
   engine: TaskEngine,
-  { bundles: cache, images }: { readonly bundles: BundleCache; readonly images: NodeImageService },
+  fetcher: ContentFetcher,
   volumes: VolumeStore,
   stateDir: string,
 ): TaskEngine {
@@ -56,30 +50,27 @@ export function withBundleFetching(
   /** Tasks that wait for a fetch. A task that is removed meanwhile is not prepared. */
   const waiting = new Set<TaskId>();
   /** Resolves to the reason to reject the task, if there is one. */
-  const fetchOne = async (taskId: TaskId, { name, digest, isImage, isProgram }: Needed) => {
-    const what = `${isImage ? "image" : "bundle"} ${name}`;
+  const fetchOne = async ({ taskId, mayUseReserve }: RunSpec, content: TaskContent) => {
+    const what = describeContent(content);
     const message = `fetching ${what}`;
     const fetching = () =>
       setImmediate(() => waiting.has(taskId) && emit({ kind: "fetching", taskId, message }));
-    const problem = isImage
-      ? await images.unpack(digest, fetching).then(
-          () => undefined,
-          (error: Error) => error.message,
-        )
-      : await cache.open(digest, fetching, isProgram);
-    return problem === undefined ? undefined : `${what} cannot be fetched: ${problem}`;
+    return fetcher.fetch(content, mayUseReserve ? "urgent" : "normal", fetching).catch((error) => ({
+      error: `${what} cannot be fetched: ${errorMessage(error)}`,
+      ...(error instanceof NoRoomError && { errorCode: "disk-full" as const }),
+    }));
   };
   const prepare = async (spec: RunSpec): Promise<void> => {
     const { taskId } = spec;
     const needed = listNeeded(spec);
     if (needed.length === 0 && spec.mounts === undefined) return engine.prepare(spec);
     waiting.add(taskId);
-    let error: string | undefined;
-    for (const one of needed) error ??= await fetchOne(taskId, one);
-    error ??= await awaitDisks(volumes, spec, waiting, emit);
+    let failure: { readonly error: string } | undefined;
+    for (const one of needed) failure ??= await fetchOne(spec, one);
+    const error = failure?.error ?? (await awaitDisks(volumes, spec, waiting, emit));
     if (!waiting.delete(taskId)) return;
     if (error === undefined) return engine.prepare(spec);
-    emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error }));
+    emit(withFullDiskCause(stateDir, { kind: "rejected", taskId, error, ...failure }));
   };
   return {
     onEvent: (listener) => {

@@ -68,6 +68,8 @@ export interface RunSpec {
   readonly mounts?: readonly TaskMount[];
   /** The bundle that must be unpacked in `directory` before the program starts. */
   readonly bundle?: { readonly name: string; readonly digest: string };
+  /** Its image and bundles may use the disk's reserve. */
+  readonly mayUseReserve?: true;
   /** The task starts in a copy of the bundle instead (bundle-copy.ts). */
   readonly isWritable?: true;
   /** The bundle is an image, and the task runs in a container. */

@@ -14,6 +14,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { WritePriority } from "@skein/common/disk-policy";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
@@ -93,6 +94,7 @@ export class ImageLayerCache {
     digest: string,
     fetch: BlobFetcher,
     fetching?: () => void,
+    priority: WritePriority = "normal",
   ): Promise<readonly string[]> {
     const readConfig = () => readCachedImageConfig(this.#directory, digest);
     const opening = { digest };
@@ -103,7 +105,7 @@ export class ImageLayerCache {
       if (known !== undefined && isUnpacked(this.#directory, known))
         return await listImageLayers(this.#directory, known);
       fetching?.();
-      await this.#once(digest, () => retryDamaged(() => this.#fetchImage(digest, fetch)));
+      await this.#once(digest, () => retryDamaged(() => this.#fetchImage(digest, fetch, priority)));
       return await listImageLayers(this.#directory, await readConfig());
     } finally {
       this.#usedAt.set(toHex(digest), this.#clock.now());
@@ -194,7 +196,7 @@ export class ImageLayerCache {
     return pending;
   }
 
-  async #fetchImage(digest: string, fetch: BlobFetcher): Promise<void> {
+  async #fetchImage(digest: string, fetch: BlobFetcher, priority: WritePriority): Promise<void> {
     const { config, layers } = await fetchManifest(digest, fetch);
     const bytes = await readImageDocument(fetch(config.digest), config.digest);
     const image = decodeImageConfig(bytes);
@@ -206,7 +208,9 @@ export class ImageLayerCache {
     replaceFile(configPath(this.#directory, digest), bytes.toString("utf8"));
     await mapLayersConcurrently(layers, (blob, at) => {
       const id = image.rootfs.diff_ids[at] ?? "";
-      return this.#once(id, () => this.#fetchLayer(layerPath(this.#directory, id), blob, fetch));
+      return this.#once(id, () =>
+        this.#fetchLayer(layerPath(this.#directory, id), blob, fetch, priority),
+      );
     });
     const stack = listPlaces(this.#directory, image);
     for (const [at, { layer, patch }] of stack.entries()) {
@@ -215,16 +219,21 @@ export class ImageLayerCache {
     }
   }
 
-  async #fetchLayer(path: string, blob: BlobDescriptor, fetch: BlobFetcher): Promise<void> {
+  async #fetchLayer(
+    path: string,
+    blob: BlobDescriptor,
+    fetch: BlobFetcher,
+    priority: WritePriority,
+  ): Promise<void> {
     if (existsSync(path)) return;
-    await requireRoom(dirname(path), { bytes: blob.size * LAYER_SPACE_FACTOR });
-    await this.blobs.use(blob, fetch, (file) =>
+    await requireRoom(dirname(path), { bytes: blob.size * LAYER_SPACE_FACTOR, priority });
+    const unpack = (file: string) =>
       createComplete(path, async (incoming) => {
-        const notes = await unpackLayer(file, incoming);
+        const notes = await unpackLayer(file, incoming, priority);
         if (Object.values(notes).some((paths) => paths.length > 0))
           replaceFile(`${path}${NOTES}`, JSON.stringify(notes)); // L5
-      }),
-    );
+      });
+    await this.blobs.use(blob, fetch, unpack, priority);
   }
 }
 

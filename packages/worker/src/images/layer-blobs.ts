@@ -4,6 +4,7 @@
  */
 import { existsSync, mkdirSync } from "node:fs";
 import type { Duplex } from "node:stream";
+import type { WritePriority } from "@skein/common/disk-policy";
 import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
 import type { BlobDescriptor } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
@@ -39,15 +40,16 @@ export class LayerBlobCache {
     { digest, size }: BlobDescriptor,
     fetch: BlobFetcher,
     unpack: (file: string) => Promise<void>,
+    priority?: WritePriority,
   ): Promise<void> {
     const files = await this.#open();
     const isShared = size >= LAYER_SHARED_BYTES_MIN;
     const download = files
-      .receiveBlob(fetch(digest, isShared), digest)
+      .receiveBlob(fetch(digest, isShared), digest, priority)
       .catch(async (error: unknown) => {
         // The other worker's copy may be damaged.
         if (!isShared || ImageError.from(error).status !== 400) throw error;
-        await files.receiveBlob(fetch(digest), digest);
+        await files.receiveBlob(fetch(digest), digest, priority);
       });
     this.#busy.set(digest, download);
     this.#unpackedAt.delete(digest);

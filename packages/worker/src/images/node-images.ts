@@ -3,6 +3,8 @@
  * cluster's images; any other node has its own. Every method throws an error whose message is meant
  * for the user.
  */
+
+import type { WritePriority } from "@skein/common/disk-policy";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { type EvictionSource } from "@skein/common/system/fs/disk-space";
@@ -54,7 +56,11 @@ export interface NodeImageService {
   find(name: string): Promise<NodeImage | undefined>;
   pull(name: string, options?: ImagePullOptions): Promise<NodeImage>;
   /** Fetches and unpacks missing layers. Returns their directories, the lowest first. */
-  unpack(digest: string, fetching?: () => void): Promise<readonly string[]>;
+  unpack(
+    digest: string,
+    fetching?: () => void,
+    priority?: WritePriority,
+  ): Promise<readonly string[]>;
   /** The configuration of an image that is unpacked here. */
   readConfig(digest: string): Promise<Buffer>;
   /** How many images the node's own store lists. */

@@ -74,7 +74,7 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
     },
     put: async (image) => put(await client(image.isTransient), image),
     usage: async () => (await client()).usage(),
-    unpack: (digest, fetching) => layers.open(digest, fetch, fetching),
+    unpack: (digest, fetching, priority) => layers.open(digest, fetch, fetching, priority),
     readConfig: (digest) => readCachedImageConfigBytes(options.cacheDirectory, digest),
     count: () => countLocalImages(stateDir),
     hold: (digests) => layers.hold(digests),

@@ -6,6 +6,7 @@ import { promises as fs } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import type { WritePriority } from "@skein/common/disk-policy";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { requireRoom } from "@skein/common/system/fs/disk-space";
@@ -48,15 +49,19 @@ const DENIED_DEVICE = /Cannot mknod: Operation not permitted/;
 const NO_DEVICES = ["--anchored", "--exclude=dev/*", "--exclude=./dev/*"];
 
 /** Throws if the disk gets nearly full, or with tar's message if tar fails. */
-export async function unpackLayer(archive: string, directory: string): Promise<LayerNotes> {
+export async function unpackLayer(
+  archive: string,
+  directory: string,
+  priority: WritePriority = "normal",
+): Promise<LayerNotes> {
   const options = [...buildUntarOptions(directory), ...NO_DEVICES];
   const source = [...(await decompression(archive)), "--file", archive];
-  const extracted = extract([...options, ...source], directory);
+  const extracted = extract([...options, ...source], directory, priority);
   const { lacksLinks } = await extracted.catch(async (error: unknown) => {
     if (!String(error).includes("Unexpected EOF")) throw error;
     // The last file lacks its padding. Start over, or tar would follow the links that it has made.
     await removeTree(directory);
-    return extract([...options, "--file", "-"], directory, withPadding(archive));
+    return extract([...options, "--file", "-"], directory, priority, withPadding(archive));
   });
   const implied = await findImpliedDirectories(directory);
   const links = lacksLinks ? await findMissingLinks(archive, directory) : [];
@@ -114,6 +119,7 @@ async function* withPadding(archive: string): AsyncGenerator<Uint8Array> {
 async function extract(
   args: readonly string[],
   directory: string,
+  priority: WritePriority,
   input: AsyncIterable<Uint8Array> | readonly Uint8Array[] = [],
 ): Promise<{ readonly lacksLinks: boolean }> {
   await fs.mkdir(directory, { recursive: true, mode: 0o755 });
@@ -127,7 +133,7 @@ async function extract(
     diskError = error;
     running.child.kill("SIGKILL");
   };
-  const poll = () => requireRoom(dirname(directory)).catch(stop);
+  const poll = () => requireRoom(dirname(directory), { priority }).catch(stop);
   const watch = setInterval(poll, LAYER_SPACE_POLL_MS);
   let messages: readonly string[] = [];
   try {
@@ -140,7 +146,7 @@ async function extract(
   } finally {
     clearInterval(watch);
   }
-  await requireRoom(dirname(directory));
+  await requireRoom(dirname(directory), { priority });
   return { lacksLinks: messages.some((line) => MISSING_LINK.test(line)) };
 }
 

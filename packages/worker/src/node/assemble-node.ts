@@ -218,7 +218,7 @@ function createWorker(
   const { runtime, content, planes, peers, machine, overlays, jobs, recording } = parts;
   const { base, watchdog, keptFiles } = runtime;
   const { network, reach, renewer, access } = peers;
-  const engine = withBundleFetching(runtime.engine, content, base.volumes, stateDir);
+  const engine = withBundleFetching(runtime.engine, content.fetcher, base.volumes, stateDir);
   // Without a session, a signer that is listed as a worker may have been promoted since.
   const isDenied = (node: string): boolean =>
     access.isRemoved(node) || (network.demoted.has(node) && status.session().connected);
@@ -282,8 +282,7 @@ function createApi(
     config,
     log,
     metrics,
-    images: content.images,
-    builder: content.builder,
+    ...content,
     worker,
     standalone,
     defaults,

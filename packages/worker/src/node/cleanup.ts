@@ -16,16 +16,18 @@ const BUNDLE_SWEEP_MS = 60_000;
 
 export function startCleanup(
   { clock, log }: NodeContext,
-  { bundles, images, builder }: Content,
+  { bundles, images, builder, fetcher }: Content,
   anonymousCopies: AnonymousCopies,
   worker: Worker,
 ): () => void {
   let tasks = () => worker.tasks();
   const live = () => tasks().filter(isLive);
-  images.hold(() => live().flatMap(listImages));
+  images.hold(() => [...live().flatMap(listImages), ...fetcher.listHeld()]);
+  const withHeld = (users: readonly AgentTask[]) =>
+    new Set([...users.flatMap(listBundles), ...fetcher.listHeld()]);
   const sweep = () =>
     bundles
-      .sweep(new Set(live().flatMap(listBundles)))
+      .sweep(withHeld(live()))
       .catch((error) => log.write("warn", "bundles were not swept", { error: String(error) }));
   const timer = setInterval(sweep, BUNDLE_SWEEP_MS).unref();
 
@@ -35,7 +37,7 @@ export function startCleanup(
     {
       kind: "unpacked",
       directory: bundles.directory,
-      evict: () => bundles.sweep(new Set(kept().flatMap(listBundles)), EVICTION_GRACE_MS),
+      evict: () => bundles.sweep(withHeld(kept()), EVICTION_GRACE_MS),
     },
     ...builder.listEvictionSources(),
     anonymousCopies.toEvictionSource(),

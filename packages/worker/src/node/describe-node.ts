@@ -2,6 +2,7 @@
 
 import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
+import { PREFETCH_CAPABILITY } from "@skein/common/image/task-content";
 import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
 import { INGRESS_SETTINGS_CAPABILITY } from "@skein/common/model/ingress-settings";
 import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
@@ -53,6 +54,7 @@ export function describeNode(
       ...(HAS_PROCFS ? [LEASES_CAPABILITY] : []),
       ...(HAS_PROCFS && !usesSharedLoopback(config) ? [INTERNAL_NETWORKS_CAPABILITY] : []),
       LOOPBACK_PORTS_CAPABILITY,
+      PREFETCH_CAPABILITY,
       HTTP_LABELS_CAPABILITY,
       PASSWORD_PATHS_CAPABILITY,
       INGRESS_SETTINGS_CAPABILITY,

@@ -78,11 +78,13 @@ export class HostWatcher {
   }
 
   /** The part of the node's description that can change. */
-  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow"> & MountReport {
+  describe(): Pick<NodeDescription, "hostname" | "diskFull" | "diskLow" | "diskReserve"> &
+    MountReport {
     return {
       hostname: this.#followed.name,
       ...(this.#disk === "full" && { diskFull: true }),
       ...((this.#disk === "low" || this.#disk === "reserve") && { diskLow: true }),
+      ...(this.#disk === "reserve" && { diskReserve: true }),
       ...this.#mounts,
     };
   }

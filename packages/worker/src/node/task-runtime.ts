@@ -19,6 +19,7 @@ import type { AgentTask } from "../agent/task.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
+import { ContentFetcher } from "../bundles/content-fetcher.ts";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import { GuardProcessWatchdog } from "../engine/guard/guards.ts";
@@ -63,6 +64,7 @@ export interface TaskRuntime {
 
 export interface Content {
   readonly bundles: BundleCache;
+  readonly fetcher: ContentFetcher;
   readonly images: NodeImageService;
   readonly builder: ImageBuilder;
 }
@@ -139,7 +141,8 @@ export function openContent(
   bundles.closeMountedBundles();
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
   const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
-  return { bundles, images, builder: new ImageBuilder({ images, stateDir, entry, log }) };
+  const fetcher = new ContentFetcher(bundles, images);
+  return { bundles, images, fetcher, builder: new ImageBuilder({ images, stateDir, entry, log }) };
 }
 
 function openKeptFiles(directory: string, secrets: SecretFiles, log: JsonLog) {

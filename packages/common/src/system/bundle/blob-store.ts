@@ -10,7 +10,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, promises as fs } from "node:fs";
 import { join } from "node:path";
 import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
-import { type DiskSpace } from "../../disk-policy.ts";
+import type { DiskSpace, WritePriority } from "../../disk-policy.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
@@ -85,11 +85,16 @@ export class BlobStore {
   }
 
   /** Like `receive`, but accepts any content and throws on failure. */
-  receiveBlob(source: AsyncIterable<Uint8Array>, expected?: string): Promise<BlobInfo> {
-    return this.#store(source, IMAGE_BYTES_MAX, async (_path, digest) => {
+  receiveBlob(
+    source: AsyncIterable<Uint8Array>,
+    expected?: string,
+    priority?: WritePriority,
+  ): Promise<BlobInfo> {
+    const check = async (_path: string, digest: string): Promise<void> => {
       if (digest !== (expected ?? digest))
         throw new ImageError(400, "the content does not match its digest");
-    });
+    };
+    return this.#store(source, IMAGE_BYTES_MAX, check, priority);
   }
 
   /**
@@ -164,10 +169,11 @@ export class BlobStore {
     source: AsyncIterable<Uint8Array>,
     bytesMax: number,
     check: (path: string, digest: string) => Promise<void>,
+    priority: WritePriority = "normal",
   ): Promise<BlobInfo> {
     const path = join(this.#directory, `incoming-${randomUUID()}`);
     try {
-      const written = await this.#write(path, source, bytesMax);
+      const written = await this.#write(path, source, bytesMax, priority);
       this.hold([written]);
       await check(path, written.digest);
       await fs.rename(path, this.path(written.digest));
@@ -199,6 +205,7 @@ export class BlobStore {
     path: string,
     source: AsyncIterable<Uint8Array>,
     bytesMax: number,
+    priority: WritePriority,
   ): Promise<BlobInfo> {
     const hash = createHash("sha256");
     let bytes = 0;
@@ -210,7 +217,7 @@ export class BlobStore {
         if (bytes > bytesMax) throw new ImageError(400, "the file is too large");
         if (nextCheck <= bytes) {
           nextCheck = bytes + BUNDLE_SPACE_CHECK_BYTES;
-          await this.checkSpace(0);
+          await requireRoom(this.#directory, { priority });
         }
         hash.update(chunk);
         await file.writeFile(chunk);

@@ -4,9 +4,11 @@
  */
 import { execFile } from "node:child_process";
 import { promises as fs, type PathLike } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import type { WritePriority } from "../../disk-policy.ts";
 import { fail, type Result } from "../../result.ts";
+import { requireRoom } from "../fs/disk-space.ts";
 import { decodeFileName, encodeFileName } from "../fs/file-names.ts";
 import { hasSubordinateIds, wrapInUserNamespace } from "../process/id-map.ts";
 import type { BlobInfo } from "./pack.ts";
@@ -17,15 +19,21 @@ const WRITABLE = 0o700;
 const READ_EXECUTE = 0o555;
 const READ = 0o444;
 
-/** `root` must not exist. An error may leave a partial tree there. */
+/** `root` must not exist. An error may leave a partial tree there. A `NoRoomError` is thrown. */
 export async function unpackBundleArchive(
   source: AsyncIterable<Uint8Array>,
   root: string,
+  priority: WritePriority = "normal",
 ): Promise<Result<BlobInfo, string>> {
   const directories: PathLike[] = [root];
   const links: { readonly path: PathLike; readonly target: string }[] = [];
   await fs.mkdir(root, { mode: WRITABLE });
+  let room = Promise.resolve();
   const unpacked = await readBundleArchive(source, async (entry, contents) => {
+    const bytes = entry.kind === "file" ? entry.bytes : 0;
+    room = requireRoom(dirname(root), { bytes, files: links.length + 1, priority });
+    await room;
+
     const path = encodeFileName(join(root, entry.path));
     if (entry.kind === "link") links.push({ path, target: entry.target });
     else if (entry.kind === "directory") {
@@ -33,6 +41,8 @@ export async function unpackBundleArchive(
       directories.push(path);
     } else await writeFile(path, entry.isExecutable ? READ_EXECUTE : READ, contents);
   });
+  // The reader keeps only the message of a refusal.
+  await room;
   if (!unpacked.ok) return unpacked;
   try {
     for (const { path, target } of links) await fs.symlink(encodeFileName(target), path);

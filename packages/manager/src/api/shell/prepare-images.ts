@@ -1,15 +1,10 @@
 /**
- * Pulls the images of a service or stack before it is written. For an update, the eligible nodes
- * also fetch them in advance. The manager that the client is connected to does this itself, so the
- * registry login is never stored.
+ * Pulls the images of a service or stack before it is written. The manager that the client is
+ * connected to does this itself, so the registry login is never stored.
  */
 
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { isTruthyParameter } from "@skein/common/api/query";
-import { findImage } from "@skein/common/image/catalog";
-import { IMAGE_JSON_BYTES_MAX } from "@skein/common/image/limits";
-import { formatPlatform } from "@skein/common/image/manifest";
 import {
   formatStoredImageName,
   isContainerImage,
@@ -17,49 +12,34 @@ import {
 } from "@skein/common/image/reference";
 import { errorReply, type Reply } from "@skein/common/system/http/reply";
 import { ImageError } from "@skein/common/system/image/image-error";
-import type { ImageStore } from "@skein/common/system/image/image-store";
 import {
   findRegistryLogin,
   REGISTRY_AUTH_HEADER,
   REGISTRY_CONFIG_HEADER,
 } from "@skein/common/system/image/registry-login";
 import { ensureImage } from "../../images/service-images.ts";
-import { acceptsNewTask } from "../../leader/scheduler/availability.ts";
-import { findUnmetConstraint } from "../../leader/scheduler/constraint.ts";
-import { resolveService } from "../resolve.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { ApiHandler } from "./handler.ts";
-import { type ApiRequest, getParameter, jsonBody } from "./request.ts";
-import { requestNode } from "./workers/request.ts";
+import { type ApiRequest, jsonBody } from "./request.ts";
 
 /** Interval of keep-alive messages to a client that waits for a pull. */
 const IMAGE_KEEP_ALIVE_MS = 500;
-/** An update waits this long for a node to fetch the new image, then begins without it. */
-const IMAGE_PREFETCH_TIMEOUT_MS = 5 * 60_000;
-
-interface ImageUse {
-  readonly image: string;
-  /** The service whose tasks may be replaced, by name or id. */
-  readonly updates: string | undefined;
-}
 
 export function writesImages({ route }: ApiRequest): boolean {
   return ["service-create", "service-update", "stack-deploy"].includes(route.name);
 }
 
 /** Extracts the image names without validating the request. Its handler does that. */
-function findRequestImages(request: ApiRequest): readonly ImageUse[] {
-  const { route, subject, query } = request;
+function findRequestImages(request: ApiRequest): readonly string[] {
+  const { route, query } = request;
   const body = jsonBody(request);
   if (!body.ok || query.get("rollback") === "previous") return [];
-  const use = (image: unknown, updates: string | undefined) =>
-    typeof image === "string" && isContainerImage(image) ? [{ image, updates }] : [];
-  if (route.name !== "stack-deploy")
-    return use(at(body.value, "TaskTemplate", "ContainerSpec", "Image"), subject || undefined);
-  const isDry = isTruthyParameter(getParameter(request, "dry-run"));
-  return Object.entries(Object(at(body.value, "Compose", "services"))).flatMap(([name, service]) =>
-    use(at(service, "image"), isDry ? undefined : `${subject}_${name}`),
-  );
+  const services = Object.values(Object(at(body.value, "Compose", "services")));
+  const images =
+    route.name === "stack-deploy"
+      ? services.map((service) => at(service, "image"))
+      : [at(body.value, "TaskTemplate", "ContainerSpec", "Image")];
+  return images.filter((image) => typeof image === "string").filter(isContainerImage);
 }
 
 function at(value: unknown, ...path: readonly string[]): unknown {
@@ -105,24 +85,23 @@ export async function prepareRequestImages(
   response: ServerResponse,
 ): Promise<Reply | undefined> {
   const { images } = backend;
-  const uses = findRequestImages(request);
-  if (images === undefined || uses.length === 0) return undefined;
+  const names = findRequestImages(request);
+  if (images === undefined || names.length === 0) return undefined;
   const refused = REFUSED_LOOKUPS.get(response.req.socket);
   REFUSED_LOOKUPS.delete(response.req.socket);
-  if (uses.some(({ image }) => normalize(image) === refused?.name)) return refused?.reply;
+  if (names.some((image) => normalize(image) === refused?.name)) return refused?.reply;
   const closed = new AbortController();
   response.once("close", () => closed.abort());
   const { signal } = closed;
   return keepClientWaiting(request, response, async () => {
-    for (const use of uses) {
+    for (const image of names) {
       try {
-        const login = findRegistryLogin(request.headers, use.image);
-        await ensureImage(images, use.image, { login, signal, report: () => undefined });
-        await prefetch(backend, images, use);
+        const login = findRegistryLogin(request.headers, image);
+        await ensureImage(images, image, { login, signal, report: () => undefined });
         signal.throwIfAborted();
       } catch (error) {
         const { status, message } = ImageError.from(error);
-        return errorReply(status, "image-refused", `Cannot pull image ${use.image}: ${message}`);
+        return errorReply(status, "image-refused", `Cannot pull image ${image}: ${message}`);
       }
     }
     return undefined;
@@ -154,51 +133,4 @@ async function keepClientWaiting<T>(
   const timer = setInterval(() => response.writeProcessing(), IMAGE_KEEP_ALIVE_MS);
   response.writeProcessing();
   return work().finally(() => clearInterval(timer));
-}
-
-/** A node's failure does not block the update: its task retries the fetch and reports any error. */
-async function prefetch(
-  backend: ApiBackend,
-  store: ImageStore,
-  { image, updates }: ImageUse,
-): Promise<void> {
-  if (updates === undefined) return;
-  const found = findImage((await store.read()).images, image);
-  const service = resolveService(backend.view, updates);
-  if (found === undefined || !service.ok) return;
-  const { constraints, process } = service.value.spec.task;
-  if (
-    process.image.endsWith(found.id) ||
-    backend.view.slotsOfService(service.value.id).length === 0
-  )
-    return;
-  // A new task may go to any eligible node, not only to the old task's node.
-  const nodes = backend.view.nodes
-    .list()
-    .filter(
-      (node) =>
-        node.status.state === "ready" &&
-        acceptsNewTask(backend.view, node, constraints) &&
-        node.description.namespaces?.includes("images") &&
-        found.variants.some(({ platform }) => platform === formatPlatform(node.description)) &&
-        findUnmetConstraint(constraints, node) === undefined,
-    );
-  const options = () => ({
-    method: "POST",
-    signal: AbortSignal.timeout(IMAGE_PREFETCH_TIMEOUT_MS),
-    path: `/skein/v1/images/${found.id}/unpack`,
-    timeoutMs: IMAGE_PREFETCH_TIMEOUT_MS,
-    bytesMax: IMAGE_JSON_BYTES_MAX,
-  });
-  await Promise.all(
-    nodes.map(async ({ id: node }) => {
-      const result = await requestNode(backend, node, options());
-      if (!result.ok)
-        backend.log.write("warn", "failed to prefetch an image for an update", {
-          node,
-          image,
-          reason: result.error,
-        });
-    }),
-  );
 }

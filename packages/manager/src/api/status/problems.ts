@@ -257,7 +257,8 @@ function diskProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] 
 
 function describeLowDisk(node: Node): ClusterProblem {
   const remedy = "free some space in its state directory; skein system df shows its use";
-  return { ...aboutNode("disk-low", node), problem: "its disk is nearly full", remedy };
+  const effect = node.description.diskReserve ? ": it unpacks no new images or bundles" : "";
+  return { ...aboutNode("disk-low", node), problem: `its disk is nearly full${effect}`, remedy };
 }
 
 function voteProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] {

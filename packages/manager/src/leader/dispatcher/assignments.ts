@@ -38,6 +38,7 @@ import { STOP_GRACE_MS_DEFAULT } from "../../store/limits.ts";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
 import { resolveStopGraceMs } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { mayUseReserve } from "../scheduler/disk-room.ts";
 import { buildVolumeRules } from "../volumes/assignment.ts";
 import { listTaskSets, mayChangeOwner } from "../volumes/sets/holds.ts";
 import { DISPATCH_BATCH_BYTES, DISPATCH_UNACKED_MAX } from "./limits.ts";
@@ -282,6 +283,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     ...(hasFeature(view.cluster, "fallbacks") ? { reportsUnhealthy: true } : {}),
     restartable: task.iteration === undefined,
     ...(listTaskSets(view, task).some(mayChangeOwner) && { hasStandby: true }),
+    ...(mayUseReserve(view, task) && { mayUseReserve: true }),
     // Without an address, a worker of any release runs the task in the node's network.
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),

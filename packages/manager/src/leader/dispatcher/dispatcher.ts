@@ -280,7 +280,8 @@ export class DispatcherMachine implements Dispatcher {
     else if (connection.unstored !== undefined) connection.unstored = undefined;
   }
 
-  private canStore({ mounts, retiredMounts }: NodeDescription): boolean {
+  private canStore({ mounts, retiredMounts, diskReserve }: NodeDescription): boolean {
+    if (diskReserve) return hasFeature(this.view.cluster, "prefetch");
     if (retiredMounts) return hasFeature(this.view.cluster, "retiredMounts");
     return hasFeature(this.view.cluster, mounts ? "backupChecks" : "machineFaults");
   }

@@ -18,6 +18,7 @@ import type { TaskSpec } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import type { TaskState } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
+import { isFirstRefusal } from "../scheduler/disk-room.ts";
 
 export type RestartCondition = NonNullable<TaskSpec["restart"]>["condition"];
 
@@ -38,7 +39,8 @@ export function hasExitedOnItsOwn(state: TaskState): boolean {
  */
 export function mayRestart(task: Task, history: readonly Task[], defaultMax?: number): boolean {
   const condition = getRestartCondition(task);
-  if (condition === "none") return false;
+  // The program of a refused task has not run, so it may still run once on another node.
+  if (condition === "none") return isFirstRefusal(task, history);
   if (condition === "on-failure" && task.status.state === "complete") return false;
   const attemptsMax = getMaxAttempts(task.spec);
   const others = history.filter(({ iteration }) => iteration === task.iteration);

@@ -10,6 +10,7 @@ import { storeTime } from "@skein/common/time";
 import { getDisplayError } from "../../store/display-text.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isFirstRefusal } from "../scheduler/disk-room.ts";
 import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot, getNodeWaitDeadline } from "./slot-decision.ts";
@@ -132,7 +133,8 @@ function checkFailures(
   const usual = last?.status.state === "rejected" ? REJECTIONS_MAX : FAILURES_MAX;
   const countMax = usual + (last ? countSpareAttempts(view, last) : 0);
   const named = { reason, ...(last && { taskId: last.id }) };
-  return count >= countMax && isRecent && !isAlive
+  const triesOtherNode = last !== undefined && isFirstRefusal(last, failed);
+  return count >= countMax && isRecent && !isAlive && !triesOtherNode
     ? { state: "failed", why: { cause: "crash-loop", ...named } }
     : { state: "blocked", why: { cause: "restarting", ...named } };
 }

@@ -16,6 +16,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { findMisplacedTasks } from "./enforce.ts";
 import { summarizeJobRun } from "./job-run.ts";
 import { findIneligibleSlots, findNodesWithoutSlot } from "./node-slots.ts";
+import { listPrefetchingNodes } from "./prefetch.ts";
 import {
   checkNodeDown,
   getSlotRollout,
@@ -74,7 +75,9 @@ function checkService(view: ClusterView, service: Service): SlotsRollout {
   const lost = obstacles.find(({ cause }) => cause === "node-down");
   if (lost !== undefined) return { rollout: { state: "blocked", ...counts, ...lost } };
   const unplaced = obstacles.find(({ cause }) => cause === "no-node");
-  return { rollout: { state: "progressing", ...counts, cause: "updating", ...unplaced } };
+  const isFetching = listPrefetchingNodes(view, service).length > 0;
+  const why = isFetching ? { reason: "the nodes fetch the new version" } : unplaced;
+  return { rollout: { state: "progressing", ...counts, cause: "updating", ...why } };
 }
 
 interface DesiredSlots {
@@ -179,7 +182,9 @@ export function describeFailedUpdate(
   const id = findFailedTask(status);
   if (id === undefined) return { reason: status.message };
   const reason = findFailureReason(view, status, id);
-  return { reason: `${status.message}${reason === undefined ? "" : ` (${reason})`}`, taskId: id };
+  const text = `${status.message}${reason === undefined ? "" : ` (${reason})`}`;
+  // An old task is not at fault, so clients must not show its output.
+  return status.cause === "successor" ? { reason: text } : { reason: text, taskId: id };
 }
 
 /** Before command version 14, only the failed task has the reason. */

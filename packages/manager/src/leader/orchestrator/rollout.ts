@@ -18,6 +18,7 @@ import { listUnmetDependencies, type UnmetDependency } from "./dependencies.ts";
 import { describeFailedUpdate, getSlotsRollout } from "./rollout-spec.ts";
 import { listBlockingJobTasks } from "./running-jobs.ts";
 import { describeTrial } from "./trial.ts";
+import { describeFailedTask } from "./update-phase.ts";
 
 interface Context {
   readonly view: ClusterView;
@@ -99,8 +100,7 @@ function findRollback(view: ClusterView, { updateStatus: status }: Service): Out
     return { ...failure, ...describeFailedUpdate(view, status) };
   }
   if (status?.state !== "rollback_completed" || status.failedTask === undefined) return undefined;
-  const because = `due to failure or early termination of task ${status.failedTask}`;
-  const message = `update rolled back ${because}`;
+  const message = `update rolled back ${describeFailedTask(status)}`;
   return {
     ...failure,
     ...describeFailedUpdate(view, { ...status, state: "rollback_started", message }),

@@ -18,6 +18,7 @@ import type { ControllerContext } from "../../store/decision.ts";
 import { hasCurrentFiles } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { mayLackContent } from "./prefetch.ts";
 import { isServingOrBusy, isTaskWanted } from "./slot-state.ts";
 import { describeEvidence, isClearlyWorse } from "./trial-evidence.ts";
 import { getServingSince, hasFailed, isUnfinished, type SlotProgress } from "./update-phase.ts";
@@ -64,9 +65,10 @@ export function isOnTrial({ trial, taskIndex }: Service, task: Task | undefined)
   return isTrialOpen(trial) && task?.taskIndex === taskIndex;
 }
 
-/** True if the task's replacement gets the task's version, and not the one on trial (O23). */
+/** True if the task's replacement gets the task's version, and not the new one (O23, O24). */
 export function keepsOldVersion(view: ClusterView, service: Service, task: Task): boolean {
-  if (!isTrialOpen(service.trial) || isOnTrial(service, task) || service.traffic) return false;
+  if (task.taskIndex === service.taskIndex || service.traffic) return false;
+  if (!isTrialOpen(service.trial) && !mayLackContent(view, service, task)) return false;
 
   // The new version may be the fix for a crash loop.
   const ranMs = task.stateSince - (task.runningSince ?? task.stateSince);

@@ -28,6 +28,7 @@ import { getDisplayError } from "../../store/display-text.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isFirstRefusal } from "../scheduler/disk-room.ts";
 import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
@@ -114,9 +115,11 @@ function findFailure(
   state: SlotState,
   attempts: readonly Task[],
 ): Task | undefined {
-  // A failure on a joined machine does not count while the slot goes on to try other nodes.
+  // A refusal for lack of room, or a failure on a joined machine, does not count while the slot
+  // goes on to try other nodes.
   const isRetried = (task: Task): boolean =>
-    countSpareAttempts(view, task) >= Math.max(state.slot.failures, 1) &&
+    (isFirstRefusal(task, attempts) ||
+      countSpareAttempts(view, task) >= Math.max(state.slot.failures, 1)) &&
     (task !== state.task || decideSlot(view, state).kind === "replace");
   const [first, second] = attempts.filter(
     (task) =>
@@ -193,6 +196,13 @@ export function listensOnWrongAddress(status: TaskStatus): boolean {
 
 /** Before command version 16, only this start of its reason shows the cause `deadline`. */
 export const MISSED_DEADLINE_PREFIX = "at the update's deadline: ";
+
+/** Completes "update paused". */
+export function describeFailedTask({ failedTask, cause }: Partial<UpdateStatus>): string {
+  return cause === "successor"
+    ? `because no node can start the successor of task ${failedTask}`
+    : `due to failure or early termination of task ${failedTask}`;
+}
 
 /** Why the task fails its update. */
 export function explainUpdateFailure(task: Task): Pick<UpdateStatus, "reason" | "cause"> {

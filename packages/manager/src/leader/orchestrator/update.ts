@@ -9,7 +9,8 @@
  * - blue-green: every slot gets a new task at once. When all are in rotation, the traffic switches
  *   to them (store/traffic.ts). The old tasks stay on standby for a while (retire.ts).
  *
- * A stack's release tries the new version in one slot first (trial.ts).
+ * A stack's release tries the new version in one slot first (trial.ts). No slot is touched before
+ * the nodes have unpacked the new image and bundles (prefetch.ts).
  *
  * Invariants:
  *   O9. At most `parallelism` slots are being updated or are in the delay that follows. A slot that
@@ -29,6 +30,7 @@ import type { Service, UpdateStatus } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import { isTrialOpen, type Trial } from "@skein/common/model/trial";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -36,12 +38,14 @@ import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
+import { selectReplaceable } from "./prefetch.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 import { decideTrial } from "./trial.ts";
 import { describeEvidence } from "./trial-evidence.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { getUpdateConfig, isRollback, isUpdateRunning } from "./update-config.ts";
 import {
+  describeFailedTask,
   explainUpdateFailure,
   getUpdatePhase,
   isUnfinished,
@@ -172,7 +176,13 @@ function replaceStale(
   const stale = slots.filter(({ phase }) => phase.kind === "stale").map(({ state }) => state);
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
-  const commands = replaceSlots(context, service, stale.slice(0, Math.min(free, limit)));
+  const { states, stuck } = selectReplaceable(context, service, stale, Math.min(free, limit));
+  if (stuck !== undefined && states.length === 0 && busy === 0) {
+    const reason = stuck.reason.slice(0, SHORT_TEXT_MAX);
+    return { commands: [stopUpdate(service, stuck.task, { reason, cause: "successor" })] };
+  }
+
+  const commands = replaceSlots(context, service, states);
   return again === undefined ? { commands } : { commands, again };
 }
 
@@ -217,15 +227,15 @@ function cutOver(service: Service, slots: readonly SlotProgress[]): Command {
   return { ...command, standbyMs: service.spec.standbyMs ?? UPDATE_STANDBY_MS_DEFAULT };
 }
 
-/** Takes the failure action, which is not `continue` (O10). */
+/** Takes the failure action (O10). With `continue` nothing is left to do, so the update pauses. */
 function stopUpdate(
   service: Service,
   task: Task,
   why: Pick<UpdateStatus, "reason" | "cause">,
 ): Command {
   const { failureAction: action } = getUpdateConfig(service);
-  const because = `due to failure or early termination of task ${task.id}`;
   const status = { startedAt: keepStart(service).startedAt, failedTask: task.id, ...why };
+  const because = describeFailedTask(status);
   if (isRollback(service)) {
     const message = `rollback paused ${because}`;
     return setStatus(service, { ...status, state: "rollback_paused", message });

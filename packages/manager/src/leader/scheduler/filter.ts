@@ -33,8 +33,11 @@ export interface NodeCandidate {
   leaving: number;
   /** True if the service uses the `binpack` strategy. */
   packs: boolean;
-  /** 1 if the node has rejected this version, or it failed there often. The node is tried last. */
-  penalty: 0 | 1;
+  /**
+   * Nodes with a penalty are tried last. 1: it would need its disk's reserve. 2: it has rejected
+   * this version, or the version failed there often.
+   */
+  penalty: 0 | 1 | 2;
   /** Breaks ties between nodes. It differs per service, so one-task services do not pile up. */
   rank: number;
 }

@@ -9,6 +9,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { acceptsNewTask } from "./availability.ts";
 import { parseCachedConstraint } from "./constraint.ts";
+import { needContent } from "./disk-room.ts";
 import type { NodeCandidate, NodeFilter, TaskRequirements } from "./filter.ts";
 import { listNodeFilters } from "./filter.ts";
 import { needLocalFiles } from "./joined-machines.ts";
@@ -38,7 +39,12 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
   };
   const service = view.serviceByName(task.serviceName)?.spec;
   const files = service && needLocalFiles(view, { ...service, task: spec });
-  const machineNeeds = [files, needLocalNode(view, task), ...listMachineNeeds(view, task)];
+  const machineNeeds = [
+    files,
+    needLocalNode(view, task),
+    ...listMachineNeeds(view, task),
+    needContent(view, task),
+  ];
   const filters = listNodeFilters(machineNeeds.filter((need) => need !== undefined));
   return {
     needs,

@@ -7,6 +7,7 @@ import { isNodeFailure } from "@skein/common/model/restart-backoff";
 import { slotKey, type Task } from "@skein/common/model/task";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isRefusedForRoom, needsReserve } from "./disk-room.ts";
 import type { NodeCandidate } from "./filter.ts";
 import { countSpareAttempts } from "./joined-machines.ts";
 import { createNodeLoadCache, type NodeLoadCache } from "./node-cache.ts";
@@ -55,11 +56,12 @@ export class PlacementTracker {
     const nodeCount = candidates.length;
     let rank = rotation(task.serviceId, nodeCount);
     for (const candidate of candidates) {
-      const { id } = candidate.info;
+      const { id, node } = candidate.info;
       candidate.serviceTasks = wanted.size === 0 ? 0 : (wanted.get(id) ?? 0);
       candidate.leaving = leaving.size === 0 ? 0 : (leaving.get(id) ?? 0);
       candidate.packs = packs;
-      candidate.penalty = failing.size > 0 && failing.has(id) ? 1 : 0;
+      if (failing.size > 0 && failing.has(id)) candidate.penalty = 2;
+      else candidate.penalty = needsReserve(this.view, task, node) ? 1 : 0;
       candidate.rank = rank;
       rank = rank + 1 === nodeCount ? 0 : rank + 1;
     }
@@ -81,8 +83,8 @@ export class PlacementTracker {
     const start =
       nodeCount === 0 ? 0 : (nodeCount - rotation(task.serviceId, nodeCount)) % nodeCount;
     return this.#nodes.emptiest(start, (candidate) => {
-      const { id } = candidate.info;
-      if (wanted.has(id) || failing.has(id)) return false;
+      const { id, node } = candidate.info;
+      if (wanted.has(id) || failing.has(id) || needsReserve(this.view, task, node)) return false;
       candidate.serviceTasks = 0;
       candidate.leaving = 0;
       return admissible(candidate);
@@ -140,7 +142,7 @@ interface ServiceCounts {
 /**
  * Only failures of this version count: a bad release does not blacklist nodes for the next one. A
  * rejection is enough, because what the node lacks is still missing at the next attempt. The
- * exceptions are a full disk, which the filters know, and a volume, which ties the task anyway.
+ * exception is a volume, which ties the task anyway.
  */
 function failingNodes(
   view: ClusterView,
@@ -152,7 +154,7 @@ function failingNodes(
     if (task.nodeId === undefined || task.taskIndex !== taskIndex) continue;
     const willRepeat =
       (task.status.state === "rejected" || countSpareAttempts(view, task) > 0) &&
-      !isNodeFailure(task.status);
+      (isRefusedForRoom(task) || !isNodeFailure(task.status));
     counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + (willRepeat ? NODE_FAILURES_MAX : 1));
   }
   const failing = [...counts].filter(([, count]) => count >= NODE_FAILURES_MAX);

@@ -143,8 +143,21 @@ export const applySetUpdateStatus: CommandHandler<"set-update-status"> = (draft,
   } else if (hasStatus(service, status)) {
     draft.skip(serviceId, "unchanged");
   } else {
-    draft.services.put({ ...service, updateStatus: status });
+    const { prefetched: _prefetched, ...completed } = service;
+    draft.services.put({ ...(status.completedAt ? completed : service), updateStatus: status });
   }
+  return draft.accept(serviceId);
+};
+
+export const applyReportPrefetch: CommandHandler<"report-prefetch"> = (draft, command) => {
+  const { serviceId, specIndex, items } = command;
+  const service = draft.view.services.get(serviceId);
+  if (service?.specIndex === specIndex) {
+    const byNode = new Map(
+      [...(service.prefetched ?? []), ...items].map((row) => [row.nodeId, row]),
+    );
+    draft.services.put({ ...service, prefetched: [...byNode.values()] });
+  } else draft.skip(serviceId, "spec has changed");
   return draft.accept(serviceId);
 };
 
