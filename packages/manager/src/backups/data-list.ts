@@ -4,18 +4,14 @@ import type { OffsiteItem, OffsiteVolume } from "@skein/common/model/offsite";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { findCaptureFault } from "../leader/volumes/sets/attempts.ts";
-import {
-  COVER_ALL_COMMAND,
-  findBackupSource,
-  getOffsitePlan,
-  isOptedOut,
-} from "../leader/volumes/sets/coverage.ts";
+import { findBackupSource, getOffsitePlan, isOptedOut } from "../leader/volumes/sets/coverage.ts";
 import { explainNoCoverage } from "../leader/volumes/sets/groups.ts";
 import { findSetOfCopy, listCopyKeys, listSetTasks } from "../leader/volumes/sets/members.ts";
 import { explainUnpromotable } from "../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeServices, listWritableSources } from "../store/volumes/mounts.ts";
 import { describePlace } from "../store/volumes/place.ts";
+import { decideBackupState, isVolumeSaved } from "./backup-state.ts";
 import { type DataPlace, listDeclaredMounts, listReportedMounts } from "./mount-list.ts";
 
 /** How long lost history is reported. */
@@ -69,12 +65,6 @@ function describeCopy(view: ClusterView, copy: VolumeCopy, wall: number): DataPl
   return reason && isPresent ? leaveOut(view, item) : { item };
 }
 
-/** Earlier releases do not say what a snapshot has. */
-function isSaved({ offsite, offsiteLoss }: VolumeSet, name: string): boolean {
-  if (offsite === undefined || offsite.savedAt < (offsiteLoss?.at ?? 0)) return false;
-  return offsite.stored?.volumes.includes(name) ?? true;
-}
-
 function addCopies(
   view: ClusterView,
   item: OffsiteVolume,
@@ -95,7 +85,7 @@ function addCopies(
   return {
     ...item,
     ...(owner && { node: describePlace(view, owner).node, nodeId: owner.nodeId }),
-    ...(offsite && isSaved(set, item.name) && { takenAt: offsite.takenAt }),
+    ...(offsite && isVolumeSaved(set, item.name) && { takenAt: offsite.takenAt }),
     // A snapshot has one size for all its volumes.
     ...(stored?.volumes.length === 1 && { bytes: stored.bytes }),
     ...(snapshot && { standbyAt: snapshot.takenAt }),
@@ -112,30 +102,14 @@ export function describeLoss({ offsiteLoss: loss }: VolumeSet, wall: number): st
 function describeBackup(view: ClusterView, set: VolumeSet, name: string): OffsiteItem {
   const plan = getOffsitePlan(view);
   if (plan === undefined) return { state: "off" };
-  const { backups, captures, offsite, offsiteFailure, snapshotFailure, writer } = set;
-  const failure = offsiteFailure?.settings === plan.id ? offsiteFailure.error : undefined;
-  const isAnswered = backups && !backups.isRequested && (failure || offsite?.settings === plan.id);
-  if (isAnswered && failure && writer && findBackupSource(view, set) === "owner") {
-    return { state: "uncovered", reason: `${writer} writes to it; run: ${COVER_ALL_COMMAND}` };
-  }
-  if (backups?.jobId && !backups.checksOnly) return { state: "pending" };
-  // A request for a capture stays while the owner is down, and nobody must wait for that.
-  const isCapturing = captures?.jobId || (captures?.isRequested && !findCaptureFault(view, set));
-  if (!isAnswered || (snapshotFailure && isCapturing) || (failure && isStoppedByWriter(set))) {
-    const reason = explainDeferral(view, set);
-    return reason ? { state: "waiting", reason } : { state: "pending" };
-  }
-  const reason =
-    failure ??
-    (snapshotFailure && `a snapshot failed, so older data was sent: ${snapshotFailure.error}`) ??
-    (isSaved(set, name) ? undefined : "the newest backup lacks it\nRun: skein backup --now");
-  if (reason) return { state: "failed", reason };
-  return { state: "ok", ...(backups.warning && { reason: backups.warning.error }) };
-}
-
-/** That is no failure: the set gets a standby, or counts as not covered. */
-export function isStoppedByWriter({ writer, captures }: VolumeSet): boolean {
-  return writer !== undefined && captures === undefined;
+  return decideBackupState({
+    set,
+    volume: name,
+    planId: plan.id,
+    readsInPlace: findBackupSource(view, set) === "owner",
+    canCapture: findCaptureFault(view, set) === undefined,
+    deferral: explainDeferral(view, set),
+  });
 }
 
 /** Why a backup that is due does not begin. */

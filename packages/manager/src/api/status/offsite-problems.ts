@@ -6,12 +6,8 @@ import { describeRecovery } from "@skein/common/model/anonymous-copy";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
-import {
-  describeLoss,
-  explainDeferral,
-  isStoppedByWriter,
-  listDataPlaces,
-} from "../../backups/data-list.ts";
+import { isStoppedByWriter } from "../../backups/backup-state.ts";
+import { describeLoss, explainDeferral, listDataPlaces } from "../../backups/data-list.ts";
 import { acceptsLoss, type DataPlace, listReportedMounts } from "../../backups/mount-list.ts";
 import {
   findLastUpload,
