@@ -70,9 +70,9 @@ class TestNode {
   }
 
   /** Returns the files, which it restores as the volume `copy`. */
-  async restore(): Promise<string> {
+  async restore(snapshotId = ""): Promise<string> {
     const standbyId = randomBytes(4).toString("hex");
-    const source = { volumes: [{ from: "data", to: "copy" }] };
+    const source = { snapshotId, volumes: [{ from: "data", to: "copy" }] };
     const context = { signal: new AbortController().signal, onProgress: () => undefined };
     const job = { ...this.#head(), kind: "restore", standbyId, source } as const;
     const { error } = await this.#handlers.restore(job, context);
@@ -127,6 +127,12 @@ function failure(run: Promise<unknown>): Promise<string> {
     (result) => Object(result).error ?? "it succeeded",
     (error: Error) => error.message,
   );
+}
+
+function runTomorrow<T>(run: () => Promise<T>): Promise<T> {
+  const { now } = Date;
+  Date.now = () => now() + 24 * HOUR;
+  return run().finally(() => (Date.now = now));
 }
 
 function sh(cwd: string, script: string): string {
@@ -192,6 +198,7 @@ describe("off-site jobs", function () {
       testRepositories();
       testRepairs();
       testLosses();
+      testMissingPacks();
       testFullDisk();
     });
   }
@@ -295,7 +302,8 @@ describe("off-site jobs", function () {
         fs.rmSync(join(node.data, "photo"));
         node.takenAt += HOUR;
         expect(await node.backUp({ ...daily, checksOnly: true })).to.have.property("error");
-        const { error, loss } = await node.backUp(daily);
+        if (name === "data") expect((await node.backUp(daily)).loss).to.contain("may give up 1");
+        const { error, loss } = await runTomorrow(() => node.backUp(daily));
         expect(error).to.equal(undefined);
         expect(loss).to.contain("lost 1 of");
         const packs = sh(node.repository, "ls -R data");
@@ -311,6 +319,38 @@ describe("off-site jobs", function () {
         expect(new Set(left.map(({ takenAt }) => takenAt))).to.deep.equal(new Set([node.takenAt]));
       });
     }
+  }
+
+  function testMissingPacks(): void {
+    const hourly = { standbyId: "s", keep: "24h" } as const;
+    const daily = { ...hourly, verifies: true } as const;
+
+    it("find a missing pack in an ordinary backup", async () => {
+      await saveAndDamage(DAMAGES["a missing pack"]);
+      node.takenAt += HOUR;
+      expect((await node.backUp(hourly)).loss).to.match(/lost none of its snapshots$/);
+      expect(hashTree(await node.restore())).to.equal(hashTree(node.data));
+    });
+
+    it("keep a snapshot whose pack comes back", async () => {
+      await saveAndDamage(`cp -a data ../packs; ${DAMAGES["a missing pack"]}`);
+      const before = hashTree(node.data);
+      fs.rmSync(join(node.data, "photo"));
+      node.takenAt += HOUR;
+      for (const job of [hourly, daily]) {
+        const result = await node.backUp(job);
+        expect(result).to.have.keys("snapshot", "stored", "loss");
+        expect(result.loss).to.match(/lost none .* may give up 1,/);
+      }
+
+      sh(node.repository, "cp -a ../packs/. data");
+      expect(await node.backUp(hourly)).to.have.keys("snapshot", "stored");
+      const { loss } = await runTomorrow(() => node.backUp(daily));
+      expect(loss).to.match(/lost none of its snapshots$/);
+      const all = await node.restic(listResticSnapshots);
+      expect(JSON.stringify(all)).not.to.contain("suspect");
+      expect(hashTree(await node.restore(all.at(-1)?.id))).to.equal(before);
+    });
   }
 
   function testFullDisk(): void {

@@ -34,6 +34,7 @@ import { isResticError } from "@skein/common/system/restic/restic-error";
 import {
   buildRestoreArgs,
   COMPLETE_TAG,
+  listIntactSetSnapshots,
   listSetSnapshots,
   selectCompleteSnapshots,
 } from "@skein/common/system/restic/set-history";
@@ -98,7 +99,7 @@ async function backUp(run: Run<"backup">): Promise<VolumeJobResult> {
         epoch === job.epoch && takenAt === at && String(volumes) === String(names),
     );
   const save = async (tags: readonly string[], isRepair: boolean): Promise<Sent> => {
-    const before = job.standbyId && !isRepair ? await listSetSnapshots(restic) : [];
+    const before = job.standbyId && !isRepair ? await listIntactSetSnapshots(restic) : [];
     const reuseOrSend = async (directory: string, held: Snapshot): Promise<Sent> => {
       const known = find(before, held.takenAt);
       return known ? toSent(known) : send(run, directory, held);

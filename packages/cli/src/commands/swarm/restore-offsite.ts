@@ -16,7 +16,7 @@ import {
 import { readRepositoryId } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import { isResticError } from "@skein/common/system/restic/restic-error";
-import { listSetSnapshots } from "@skein/common/system/restic/set-history";
+import { listIntactSetSnapshots } from "@skein/common/system/restic/set-history";
 import type { BackupHeader, BackupSource, SetRestore } from "@skein/common/wire/backup";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
@@ -147,7 +147,11 @@ async function findSet(
   for (const repository of repositories) {
     let snapshots: readonly OffsiteSnapshot[] = [];
     try {
-      snapshots = await withRestic(locateRepository(destination, repository), {}, listSetSnapshots);
+      snapshots = await withRestic(
+        locateRepository(destination, repository),
+        {},
+        listIntactSetSnapshots,
+      );
     } catch (error) {
       if (!isResticError(error, "no-repository")) return { error: errorMessage(error) };
     }

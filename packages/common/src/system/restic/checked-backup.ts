@@ -2,12 +2,25 @@
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { errorMessage } from "../../error-message.ts";
-import { dropDamagedSnapshots, findDamage, moveCorruptSnapshots, repairIndex } from "./repair.ts";
-import { listResticSnapshots, type ResticSnapshot, readTags, runLocking } from "./repository.ts";
+import {
+  checkPacks,
+  clearSuspects,
+  DAY_MS,
+  findDamage,
+  moveCorruptSnapshots,
+  repairIndex,
+  triageSnapshots,
+} from "./repair.ts";
+import {
+  isSnapshotSuspect,
+  listResticSnapshots,
+  type ResticSnapshot,
+  readTags,
+  runLocking,
+} from "./repository.ts";
 import type { Restic } from "./restic.ts";
 import { ignoreResticError, isResticError } from "./restic-error.ts";
 
-const DAY_MS = 86_400_000;
 /** The daily checks read all data in this many days. */
 const ROTATION_DAYS = 30;
 /** How long a snapshot stays after the time in one of these tags. */
@@ -37,12 +50,20 @@ export async function runCheckedBackup<Sent>(
 ): Promise<{ readonly sent: Sent; readonly warning?: string }> {
   // Only in a directory can a file be deleted without a lock.
   const reserve = restic.url.startsWith("/") && `${restic.url}/reserve`;
-  const sent = await sendAndRepair(restic, backup).catch(async (error: unknown) => {
+  // A suspect snapshot must not displace an intact one.
+  const listExpired: typeof backup.listExpired = (all, sent) =>
+    backup.listExpired(
+      all.filter((one) => !isSnapshotSuspect(one)),
+      sent,
+    );
+
+  const { sent, isIntact } = await sendAndRepair(restic, backup).catch(async (error: unknown) => {
     if (!isResticError(error, "full")) throw error;
     try {
       if (reserve) await fs.rm(reserve, { force: true });
       const all = await listResticSnapshots(restic);
-      await forget(restic, all, backup.listExpired(all));
+      await forget(restic, all, listExpired(all));
+      if (all.some(isSnapshotSuspect)) throw error; // D4
       // Repacking needs room, so whole packs go first.
       await runLocking(restic, ["prune", "--max-repack-size", "0"]);
       await runLocking(restic, ["prune"]);
@@ -51,12 +72,14 @@ export async function runCheckedBackup<Sent>(
     }
     throw error;
   });
+
   const all = await listResticSnapshots(restic);
-  const expired = backup.listExpired(all, sent);
+  const expired = listExpired(all, sent);
   try {
     await forget(restic, all, expired);
-    if (backup.verifies && !all.some((one) => isHeld(one, "repaired")))
-      await runLocking(restic, ["prune"]);
+    if (isIntact) await clearSuspects(restic, all);
+    const keepsPacks = all.some((one) => isSnapshotSuspect(one) || isHeld(one, "repaired")); // D4
+    if (backup.verifies && !keepsPacks) await runLocking(restic, ["prune"]);
     if (reserve) await fs.writeFile(reserve, randomBytes(RESERVE_BYTES)).catch(() => undefined);
     return { sent };
   } catch (error) {
@@ -64,31 +87,65 @@ export async function runCheckedBackup<Sent>(
   }
 }
 
+interface Checked<Sent> {
+  readonly sent: Sent;
+  /** A check has found the data of every snapshot. */
+  readonly isIntact: boolean;
+}
+
+const DAMAGED = "its repository was damaged";
+
 /** It sends first, so that a check that cannot run keeps no data from being saved. */
-async function sendAndRepair<Sent>(restic: Restic, backup: CheckedBackup<Sent>): Promise<Sent> {
+async function sendAndRepair<Sent>(
+  restic: Restic,
+  backup: CheckedBackup<Sent>,
+): Promise<Checked<Sent>> {
   const { verifies, readsAll, isRequested } = backup;
   const tags = isRequested ? [`requested=${Date.now()}`] : [];
   const day = Math.floor(Date.now() / DAY_MS);
   const part = readsAll ? "1/1" : verifies && `${(day % ROTATION_DAYS) + 1}/${ROTATION_DAYS}`;
   const check = part ? ["check", "--read-data-subset", part] : ["check"];
+
   const first = backup.send(tags, false);
   const succeeded = await first.catch(ignoreResticError("damaged"));
-  const damage = (part || isRequested || !succeeded) && (await findDamage(restic, check));
-  if (!damage) return first;
-  const found = "its repository was damaged";
-  backup.onLoss(found);
+  const isRoutine = succeeded && !part && !isRequested;
+  if (isRoutine && (await checkPacks(restic).catch(ignoreResticError("damaged")))) {
+    return { sent: succeeded, isIntact: false };
+  }
+
+  const damage = await findDamage(restic, check);
+  if (!damage) return { sent: await first, isIntact: true };
+
+  backup.onLoss(DAMAGED);
   if (backup.checksOnly) throw damage;
+  return repair(restic, backup, tags);
+}
+
+/** A suspect snapshot fails the next full check, which leads here again. */
+async function repair<Sent>(
+  restic: Restic,
+  backup: CheckedBackup<Sent>,
+  tags: readonly string[],
+): Promise<Checked<Sent>> {
   const corrupt = await moveCorruptSnapshots(restic);
   await repairIndex(restic);
   // This also heals the older snapshots that have the same data.
   const sent = await backup.send(tags, true);
-  const isDamaged = corrupt > 0 || (await findDamage(restic, ["check"]));
-  const lost = isDamaged ? await dropDamagedSnapshots(restic) : [];
-  const times = lost.map(({ takenAt }) => new Date(takenAt).toISOString());
-  const range = times[0] ? `, from ${times.at(-1)} to ${times[0]}` : "";
-  backup.onLoss(`${found}, and lost ${corrupt + lost.length || "none"} of its snapshots${range}`);
-  if (isDamaged) await runLocking(restic, ["check"]);
-  return sent;
+
+  const isIntact = corrupt === 0 && !(await findDamage(restic, ["check"]));
+  const { lost = [], suspect = [] } = isIntact ? {} : await triageSnapshots(restic, corrupt > 0);
+  const loss = `lost ${corrupt + lost.length || "none"} of its snapshots${describeTimes(lost)}`;
+  const doubt = `. A later day's check may give up ${suspect.length}${describeTimes(suspect)}`;
+  backup.onLoss(`${DAMAGED}, and ${loss}${suspect.length > 0 ? doubt : ""}`);
+
+  if (suspect.length > 0) await checkPacks(restic);
+  else if (!isIntact) await runLocking(restic, ["check"]);
+  return { sent, isIntact };
+}
+
+function describeTimes(snapshots: readonly ResticSnapshot[]): string {
+  const times = snapshots.map(({ takenAt }) => new Date(takenAt).toISOString());
+  return times[0] ? `, from ${times.at(-1)} to ${times[0]}` : "";
 }
 
 function isHeld(snapshot: ResticSnapshot, by?: keyof typeof TAG_DAYS): boolean {

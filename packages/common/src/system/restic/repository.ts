@@ -77,17 +77,23 @@ export interface ResticSnapshot {
   readonly tags: readonly string[];
 }
 
-/** Newest first. */
+/** Newest first. A suspect one comes after the one of the same time that its repair sent. */
 export async function listResticSnapshots(restic: Restic): Promise<readonly ResticSnapshot[]> {
   const listed = (await queryRestic(restic, ["snapshots"], snapshotsSchema)) ?? [];
   return listed
     .map(({ time, ...snapshot }) => ({ ...snapshot, takenAt: Date.parse(time) }))
+    .sort((a, b) => Number(isSnapshotSuspect(a)) - Number(isSnapshotSuspect(b)))
     .sort((a, b) => b.takenAt - a.takenAt);
 }
 
 /** The values of the tags `NAME=VALUE`. */
 export function readTags({ tags }: ResticSnapshot, name: string): readonly string[] {
   return tags.filter((tag) => tag.startsWith(`${name}=`)).map((tag) => tag.slice(name.length + 1));
+}
+
+/** A repair has found that it lacks data, which may yet come back (repair.ts). */
+export function isSnapshotSuspect(snapshot: ResticSnapshot): boolean {
+  return readTags(snapshot, "suspect").length > 0;
 }
 
 /** Runs a command that locks the repository. It removes stale locks that are in its way. */

@@ -69,6 +69,8 @@ export interface RunOptions {
   readonly input?: string;
   /** A line of errors that ends restic, and fails the command. */
   readonly stopsAt?: RegExp;
+  /** A line of output that ends restic as a success. Only for a command that takes no lock. */
+  readonly succeedsAt?: RegExp;
   /** Bytes that a backup has read, or a restore has written. */
   readonly onProgress?: (bytes: number) => void;
 }
@@ -189,14 +191,14 @@ const statusSchema = v.object({
 async function runRestic(
   session: Session,
   args: readonly string[],
-  { cwd = session.directory, input, stopsAt, onProgress }: RunOptions,
+  { cwd = session.directory, input, stopsAt, succeedsAt, onProgress }: RunOptions,
 ): Promise<string> {
   const { signal, access } = session;
   signal?.throwIfAborted();
   const child = spawnRestic(session, args, cwd);
   child.stdin.on("error", () => undefined).end(input && `${input}\n`);
   const errors: string[] = [];
-  let [output, filesDone, retries] = ["", 0, 0];
+  let [output, filesDone, retries, hasSucceeded] = ["", 0, 0, false];
   let stopReason: string | undefined;
   const stop = (reason: string): void => {
     stopReason ??= reason;
@@ -216,6 +218,8 @@ async function runRestic(
     }
   }, POLL_MS);
   createInterface(child.stdout).on("line", (line) => {
+    hasSucceeded ||= succeedsAt?.test(line) === true;
+    if (hasSucceeded) child.kill("SIGKILL");
     const status = args[0] === "backup" ? decodeJson(statusSchema, line) : undefined;
     if (status === undefined && output.length < OUTPUT_LENGTH_MAX) output += `${line}\n`;
     if (status === undefined) return;
@@ -234,7 +238,7 @@ async function runRestic(
   signal?.addEventListener("abort", cancel);
   try {
     const [code, killedBy] = await once(child, "close");
-    if (code === 0 && stopReason === undefined) return output;
+    if ((code === 0 || hasSucceeded) && stopReason === undefined) return output;
     if (killedBy === "SIGKILL") stopReason ??= explainMemoryKill(child);
     const ended = stopReason ?? (killedBy === null ? undefined : `restic was ended by ${killedBy}`);
     errors.unshift(...(await readSshErrors(session)));

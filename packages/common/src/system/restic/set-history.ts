@@ -1,6 +1,12 @@
 /** The snapshots in a set's repository. Each has `NAME/_data` and `NAME/volume.json`. */
 import type { OffsiteSnapshot } from "../../model/offsite.ts";
-import { isResticBelow, listResticSnapshots, type ResticSnapshot, readTags } from "./repository.ts";
+import {
+  isResticBelow,
+  isSnapshotSuspect,
+  listResticSnapshots,
+  type ResticSnapshot,
+  readTags,
+} from "./repository.ts";
 import type { Restic } from "./restic.ts";
 
 /** Added once a snapshot is known to be whole and consistent. No other is ever restored. */
@@ -9,6 +15,11 @@ export const COMPLETE_TAG = "complete";
 /** Newest first. A later epoch comes first even if it continues from older data. */
 export async function listSetSnapshots(restic: Restic): Promise<readonly OffsiteSnapshot[]> {
   return selectCompleteSnapshots(await listResticSnapshots(restic));
+}
+
+export async function listIntactSetSnapshots(restic: Restic): Promise<readonly OffsiteSnapshot[]> {
+  const all = await listResticSnapshots(restic);
+  return selectCompleteSnapshots(all.filter((snapshot) => !isSnapshotSuspect(snapshot)));
 }
 
 export function selectCompleteSnapshots(all: readonly ResticSnapshot[]): OffsiteSnapshot[] {

@@ -15,7 +15,13 @@ import {
   downloadClusterBackup,
   listClusterSnapshots,
 } from "@skein/common/system/restic/cluster-history";
-import { hashLocation, queryRestic } from "@skein/common/system/restic/repository";
+import { checkPacks } from "@skein/common/system/restic/repair";
+import {
+  hashLocation,
+  isSnapshotSuspect,
+  listResticSnapshots,
+  queryRestic,
+} from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import {
   ignoreResticError,
@@ -146,6 +152,9 @@ export class Verification {
 }
 
 /** A restore's own errors do not tell a missing pack from one that it cannot reach. */
-function checkStructure(restic: Restic): Promise<string> {
-  return restic.run(["check", "--no-lock"], { stopsAt: MISSING_PACK });
+async function checkStructure(restic: Restic): Promise<void> {
+  // Suspect snapshots are reported already, and would fail the full check.
+  const hasSuspects = (await listResticSnapshots(restic)).some(isSnapshotSuspect);
+  if (hasSuspects) await checkPacks(restic);
+  else await restic.run(["check", "--no-lock"], { stopsAt: MISSING_PACK });
 }
