@@ -26,6 +26,28 @@ export interface OpenedBackup {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
+/** A backup must begin even if new images never stop arriving. */
+const FETCH_ROUNDS_MAX = 10;
+
+/**
+ * Also fetches what the store gains meanwhile, as during a release. Open the backup right after it,
+ * or a new image would count as one that no manager has.
+ */
+export async function fetchMissingArchives(bundles: {
+  missing(): readonly { readonly digest: string }[];
+  fetch(digest: string): Promise<unknown>;
+}): Promise<void> {
+  const tried = new Set<string>();
+  for (let round = 0; round < FETCH_ROUNDS_MAX; round += 1) {
+    const wanted = bundles.missing().filter(({ digest }) => !tried.has(digest));
+    if (wanted.length === 0) return;
+    for (const { digest } of wanted) {
+      tried.add(digest);
+      await bundles.fetch(digest);
+    }
+  }
+}
+
 /** Fixes the state to back up. The error completes "Cannot back up the cluster: ". */
 export function openClusterBackup(
   deps: BackupSourceDeps,

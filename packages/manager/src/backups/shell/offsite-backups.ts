@@ -35,7 +35,7 @@ import {
 } from "../../store/backups/offsite-plan.ts";
 import { getBackupRetryMs } from "../../store/backups/schedule.ts";
 import { isDeepEqual } from "../../store/compare.ts";
-import { openClusterBackup } from "./contents.ts";
+import { fetchMissingArchives, openClusterBackup } from "./contents.ts";
 import { OffsiteAccess } from "./offsite-access.ts";
 import { type ScheduledBackupDeps, sendBackupReport } from "./scheduled-backups.ts";
 
@@ -155,7 +155,6 @@ export class OffsiteBackups {
     signal: AbortSignal,
   ): Promise<ClusterUpload | undefined> {
     const { bundles } = this.#deps;
-    for (const { digest } of bundles.missing()) await bundles.fetch(digest);
     if (!(await this.#deps.linearize()).ok) return undefined;
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
     return withRestic(access, { scratch: this.#scratch, signal }, (restic) =>
@@ -229,6 +228,7 @@ export class OffsiteBackups {
     const cwd = join(restic.directory, "files");
     await fs.mkdir(join(cwd, CLUSTER_FILES.archives), { recursive: true });
     const key = await createSealedFileKey(passphrase, STAGED_SCRYPT_LOG_N);
+    await fetchMissingArchives(bundles);
     if (view.cluster === undefined) throw new Error("the cluster is still initializing");
     const source = {
       ...{ view, ...(trust && { trust }), wall: () => this.#deps.wall() },

@@ -23,7 +23,7 @@ import {
 } from "../../store/backups/schedule.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
-import { type BackupSourceDeps, openClusterBackup } from "./contents.ts";
+import { type BackupSourceDeps, fetchMissingArchives, openClusterBackup } from "./contents.ts";
 
 /** How often a manager reads the settings and compares the time with the schedule. */
 const BACKUP_POLL_MS = 2000;
@@ -112,6 +112,7 @@ export class ScheduledBackups {
     const archiveBytes = bundles.archives().reduce((sum, { bytes }) => sum + bytes, 0);
     await requireRoom(directory, { bytes: archiveBytes });
     const key = await createSealedFileKey(readPassphrase(trust, plan));
+    await fetchMissingArchives(bundles);
     if (view.cluster === undefined) throw new Error("the cluster is still initializing");
     const { head, chunks } = unwrap(openClusterBackup(this.#deps, view.cluster, key));
     const file = join(directory, latest);
