@@ -134,6 +134,7 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
   "test/production/bad-releases.test.ts", // test/sim/releases, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts

@@ -80,6 +80,7 @@ describe("a damaged destination (needs restic)", function () {
     sh("rm -f to/cluster/index/* to/volumes/*/*/data/*/*");
     const { code, out } = await cluster.attempt("backup", "--verify");
     expect([code, out.match(/not verified/g)?.length], out).to.deep.equal([1, 2]);
+    expect(out).to.contain("\n  Backups repair most damage");
     await until(300_000, "both are repaired", async () => {
       const status = await cluster.request("GET /skein/v1/backup/offsite");
       return JSON.stringify(status).match(/was damaged, and lost/g)?.length === 2;
@@ -95,5 +96,31 @@ describe("a damaged destination (needs restic)", function () {
     const out = await configure();
     expect(out.match(/had vanished/g), out).to.have.length(2);
     expect(sh("ls to/volumes/*")).to.contain(".damaged-");
+  });
+
+  it("keeps a deleted volume, unverified, until the named command removes it", async () => {
+    const countFiles = () =>
+      Number(
+        sh(
+          "find to/volumes/*/*/data to/volumes/*/*/snapshots -type f ! -path '*.damaged-*' | wc -l",
+        ),
+      );
+    await cluster.skein("service", "rm", "dump");
+    await until(60_000, "the volume is removed", async () => {
+      await cluster.attempt("volume", "rm", "dump");
+      return (await cluster.skein("volume", "ls")).includes("off site only");
+    });
+    const { code, out, err } = await cluster.attempt("backup", "--verify");
+    expect([code, out.includes("dump")], out).to.deep.equal([0, false]);
+    expect(err)
+      .to.contain("Verifying (cluster) (1 of 2)")
+      .and.contain("skipped, because it was deleted");
+
+    const command = /skein (volume discard .*)/.exec(err)?.[1]?.split(" ") ?? [];
+    expect((await cluster.attempt(...command)).err).to.contain("add --yes");
+    expect(countFiles()).to.be.above(0);
+    await cluster.skein(...command, "--yes");
+    expect(countFiles()).to.equal(0);
+    expect(await cluster.skein("volume", "ls")).not.to.contain("dump");
   });
 });

@@ -13,6 +13,7 @@ import type { VerifiedBackupFile } from "@skein/common/system/backup/backup-file
 import { restoreBundleArchives } from "@skein/common/system/backup/restore-archives";
 import { storeKeyFromJson } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
+import { NoRoomError, requireRoom } from "@skein/common/system/fs/disk-space";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { makeDirectoryPrivate } from "@skein/common/system/fs/state-directory";
 import { systemClock } from "@skein/common/system/system-clock";
@@ -75,6 +76,7 @@ export async function restoreLocalCluster(
   try {
     return await allocateAndWrite(backup, { ...options, sockets });
   } catch (error) {
+    if (error instanceof NoRoomError) return fail(error.message);
     return fail(describeStateDirectoryError(stateDir, error));
   } finally {
     lock.value.release();
@@ -96,6 +98,7 @@ async function allocateAndWrite(
   const managers = head.nodes.filter(({ role }) => role === "manager").length;
   const workers = head.nodes.length - managers;
   if (managers === 0) return fail("it contains no manager");
+  await requireRoom(stateDir, { bytes: managers * backup.bytes });
   const owner = `restore of pid ${process.pid}`;
   const found = await claimFreeAddresses(
     head.nodes.length,

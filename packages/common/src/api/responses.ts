@@ -89,6 +89,20 @@ export const RESPONSE_SCHEMAS = {
         error: v.exactOptional(v.string()),
       }),
     ),
+    /** The sets of deleted volumes. */
+    skipped: v.exactOptional(
+      v.array(v.object({ name: v.string(), node: v.string(), setId: v.string() })),
+    ),
+    /** The item that is being restored. `total` is 0 until its size is known. */
+    progress: v.exactOptional(
+      v.object({
+        name: v.string(),
+        number: v.number(),
+        count: v.number(),
+        bytes: v.number(),
+        total: v.number(),
+      }),
+    ),
   }),
   "GET /skein/v1/clients": skein.clientListSchema,
   "POST /skein/v1/clients": skein.issuedClientSchema,

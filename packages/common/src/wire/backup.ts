@@ -34,6 +34,8 @@ export const REBUILD_WAIT_MS = 5 * 60_000;
 export const backupSourceSchema = v.object({
   path: text,
   ...backupRequestSchema.entries,
+  /** A directory on the state disk with the archives, which the node moves into its store. */
+  archives: v.exactOptional(text),
   isRehearsal: mark,
   /** The file came from this destination. `destination` is the value of its secret, in base64. */
   offsite: v.exactOptional(v.object({ destination: v.string(), sets: v.array(setRestoreSchema) })),

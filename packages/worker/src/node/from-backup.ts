@@ -12,13 +12,17 @@ import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { fail, type Result } from "@skein/common/result";
 import { openBackup, type VerifiedBackupFile } from "@skein/common/system/backup/backup-file";
-import { restoreBundleArchives } from "@skein/common/system/backup/restore-archives";
+import {
+  moveBundleArchives,
+  restoreBundleArchives,
+} from "@skein/common/system/backup/restore-archives";
 import {
   type StoreKey,
   sealWithStoreKey,
   storeKeyFromJson,
 } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { systemClock } from "@skein/common/system/system-clock";
 import { writeNodeIdentity } from "@skein/common/system/tls/identity";
 import type { BackupHeader, BackupSource, RestorePlan } from "@skein/common/wire/backup";
@@ -50,6 +54,7 @@ export async function writeRestoredState(
   const { head, state } = backup;
   const storeKey = storeKeyFromJson(head.storeKey);
   if (!storeKey.ok) return fail(`its store key is damaged (${storeKey.error})`);
+  await requireRoom(stateDir, { bytes: backup.bytes });
   const { issueNodeCertificate } = await import("@skein/common/system/tls/certificates");
   const { nodeId, role, clusterId } = config;
   const now = systemClock().wall();
@@ -67,6 +72,7 @@ export async function writeRestoredState(
   };
   const bytes = Buffer.concat([encodeJsonHeader(plan), state]);
   writeFileSync(join(stateDir, RESTORE_FILE), bytes, { mode: 0o600, flush: true });
+  if (source.archives !== undefined) moveBundleArchives(source.archives, stateDir);
   return restoreBundleArchives(backup, [stateDir]);
 }
 

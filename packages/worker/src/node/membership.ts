@@ -9,6 +9,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import os from "node:os";
 import { dirname, join } from "node:path";
 import type { SwarmSettings } from "@skein/common/api/swarm-spec";
+import { errorMessage } from "@skein/common/error-message";
 import { describeHiddenRoute } from "@skein/common/hidden-routes";
 import { MANAGER_PORT, withManagerPort } from "@skein/common/host-port";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
@@ -108,7 +109,7 @@ export async function initCluster(
 ): Promise<Result<NodeConfig, string>> {
   if (request.backup !== undefined) {
     const restored = await initFromBackup(options, request, request.backup).catch(
-      (error: unknown) => fail(String(error)),
+      (error: unknown) => fail(errorMessage(error)),
     );
     if (restored.ok) return restored;
     for (const name of ["identity", "manager", RESTORE_FILE]) {

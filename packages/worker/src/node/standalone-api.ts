@@ -180,6 +180,7 @@ export class StandaloneApi {
       id: "",
       name: home.name,
       plane: "none",
+      stateDir: home.stateDir,
       driverStatus: planeSchema.options.map((name) => [
         `Plane ${name}`,
         reasons[name] === undefined ? "available" : `unavailable: ${reasons[name]}`,

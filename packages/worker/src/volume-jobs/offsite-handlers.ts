@@ -8,7 +8,7 @@
  *       same, and a write through a mapping or within a clock tick may not change them.
  *   O3. A restore writes nothing to the repository.
  */
-import { existsSync, promises as fs, lstatSync, statfsSync } from "node:fs";
+import { existsSync, promises as fs, lstatSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { OffsiteSnapshot } from "@skein/common/model/offsite";
@@ -18,7 +18,7 @@ import { parseSnapshotKeep } from "@skein/common/model/snapshot-labels";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { Snapshot } from "@skein/common/model/volume-set";
-import { BUNDLE_DISK_RESERVE_BYTES } from "@skein/common/system/bundle/blob-store";
+import { NoRoomError, requireRoom } from "@skein/common/system/fs/disk-space";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
@@ -258,6 +258,8 @@ async function extract(
 ): Promise<void> {
   const { job, restic, abort, onProgress } = run;
   await fs.mkdir(target, { mode: 0o700 });
+  // The total includes holes and other volumes, so the room is checked as the files grow.
+  await requireRoom(target);
   const args = [
     ...(await buildRestoreArgs(restic, id, target)), // O3
     ...job.source.volumes.flatMap(({ from }) => ["--include", `/${checkName(from)}`]),
@@ -265,19 +267,12 @@ async function extract(
   await restic.run(args, {
     onProgress: (written) => {
       onProgress({ bytes: Math.min(written, total), total });
-      if (isDiskLow(target)) abort("the node's disk is nearly full\nFree some space there.");
+      requireRoom(target).catch((error: unknown) => {
+        if (error instanceof NoRoomError) abort(error.message);
+      });
     },
   });
   if (!args.includes("--sparse")) await runScript(run, target, DIG_HOLES, []);
-}
-
-function isDiskLow(directory: string): boolean {
-  try {
-    const { bavail, bsize, blocks } = statfsSync(directory);
-    return bavail * bsize < Math.min(BUNDLE_DISK_RESERVE_BYTES, (blocks * bsize) / 20);
-  } catch {
-    return false;
-  }
 }
 
 /** Long enough to search a terabyte for holes. */

@@ -170,7 +170,7 @@ export async function finishOperation(
 
 export async function discardVolumeCopy(
   volume: string,
-  flags: SetFlags & { readonly copy: string },
+  flags: SetFlags & { readonly copy: string; readonly snapshots?: boolean },
 ): Promise<void> {
   const op = await beginSetOperation("discard a copy of", volume, flags);
   const anonymous = await findAnonymousCopy(op, flags.copy);
@@ -179,16 +179,22 @@ export async function discardVolumeCopy(
   const { set, copy } = findCopy(op, flags.copy);
   const [name = volume] = set.volumes.includes(volume) ? [volume] : set.volumes;
   const own = { ...op, volume: name, ...(set.owner && { nodeId: set.owner.nodeId }) };
-  await sendSetRequest(own, "discard", { copy: copy.id, "dry-run": true });
+  const request = { copy: copy.id, snapshots: flags.snapshots };
+  await sendSetRequest(own, "discard", { ...request, "dry-run": true });
   const files = `${nameVolumes(copy.volumes)} ${copy.node ? `on ${copy.node}` : "off site"}`;
+  const snapshots = flags.snapshots
+    ? "are deleted for good, except those of an earlier cluster or shared with another volume"
+    : "stay at the destination, unless you add --snapshots";
   const lines = [
     copy.node === undefined
-      ? `Skein will no longer list or restore ${files}. Its snapshots stay at the destination.`
+      ? `Skein will no longer list or restore ${files}. Its snapshots ${snapshots}.`
       : `This deletes copy ${formatCopyId(copy)} of ${files} for good.`,
   ];
   if (set.fault !== undefined) lines.push(`It may be the last of this data: ${set.fault}`);
   await requireConsent(op, lines, flags);
-  await discardRetiredCopy(own, copy.id);
+  // The leader holds each request for a second, and removes the set after its snapshots.
+  if (flags.snapshots) while (await sendSetRequest(own, "discard", request));
+  else await discardRetiredCopy(own, copy.id);
   if (flags.json === true) printJson({ discarded: copy.id });
   else print(`Discarded copy ${formatCopyId(copy)} of ${files}`);
 }

@@ -150,6 +150,7 @@ function addSnapshotCommands(volume: SkeinCommand): void {
   volume
     .subcommand("discard <volume>", "Delete a retired copy or an unused standby")
     .requiredOption("--copy <id>", "ID of the copy, from skein volume ls")
+    .option("--snapshots", "Delete the off-site snapshots of a volume that is off site only")
     .option(...YES)
     .examples("skein volume discard pgdata --copy k3v9x0c2m7qa")
     .run(discardVolumeCopy);

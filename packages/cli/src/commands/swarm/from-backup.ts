@@ -67,7 +67,7 @@ export async function createWithBackup(
   if (isDestination) {
     const { restoreFromDestination } = await import("./restore-offsite.ts");
     const url = isRemoteDestination(source) ? source : resolve(source);
-    return restoreFromDestination(url, flags, restore);
+    return restoreFromDestination(api, url, flags, restore);
   }
   const what = `restore ${source}`;
   const prompt = () => readPassphrase({ file: flags.passphraseFile, what, isNew: false });

@@ -1,4 +1,5 @@
 /** `skein swarm init --from-backup DESTINATION`. It writes nothing there, not even a lock. */
+import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import {
@@ -11,16 +12,21 @@ import {
 import { parseDestination, parseDestinationUrl } from "@skein/common/model/offsite-destination";
 import {
   downloadClusterBackup,
+  joinClusterDownload,
   listClusterSnapshots,
 } from "@skein/common/system/restic/cluster-history";
+import { removeAbandonedSessions } from "@skein/common/system/restic/leftovers";
+import { checkPacks } from "@skein/common/system/restic/repair";
 import { readRepositoryId } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import { isResticError } from "@skein/common/system/restic/restic-error";
 import { listIntactSetSnapshots } from "@skein/common/system/restic/set-history";
 import type { BackupHeader, BackupSource, SetRestore } from "@skein/common/wire/backup";
+import type { ApiClient } from "../../api/client.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { readTextFile } from "../../stack/read-text.ts";
+import { callRoute } from "../shared/requests.ts";
 import { CommandError, orFail } from "../shared/target.ts";
 import { readPassphrase } from "./passphrase.ts";
 import { buildRestoreReport, type FoundSet, type RestoreReport } from "./restore-report.ts";
@@ -41,6 +47,7 @@ interface Download {
 
 /** The downloaded file exists until `restore` has settled. */
 export async function restoreFromDestination(
+  api: ApiClient,
   url: string,
   flags: OffsiteRestoreFlags,
   restore: (source: BackupSource) => Promise<unknown>,
@@ -50,11 +57,18 @@ export async function restoreFromDestination(
   const destination = await readDestination(url, flags, what);
   const progress = createProgressLine(process.stderr, true);
   try {
+    const workspace = await chooseWorkspace(api);
+    await removeAbandonedSessions(workspace.scratch);
     return await withRestic(
       locateRepository(destination, CLUSTER_REPOSITORY),
-      {},
+      workspace,
       async (restic) => {
-        const { source, report } = await download(restic, destination, flags, progress);
+        const { source, report } = await download(
+          restic,
+          destination,
+          { ...flags, ...workspace },
+          progress,
+        );
         progress.done();
         return { nodeId: await restore(source), report };
       },
@@ -67,6 +81,22 @@ export async function restoreFromDestination(
       : "";
     throw new CommandError(`Cannot ${what}: ${errorMessage(error)}${remedy}`);
   }
+}
+
+interface Workspace {
+  readonly scratch: string;
+  /** The node can take the archives from there without copying them. */
+  readonly isInStateDir: boolean;
+}
+
+/** An earlier release does not name its state directory, and another user's must stay as it is. */
+async function chooseWorkspace(api: ApiClient): Promise<Workspace> {
+  const info = await callRoute(api, "GET /info", "restore the cluster");
+  const stateDir = String(info["DockerRootDir"] ?? "");
+  const stats = await fs.stat(stateDir).catch(() => undefined);
+  return stats && stats.uid === process.getuid?.()
+    ? { scratch: join(stateDir, "restic"), isInStateDir: true }
+    : { scratch: process.env["TMPDIR"] || "/var/tmp", isInStateDir: false };
 }
 
 async function readDestination(
@@ -83,32 +113,44 @@ async function readDestination(
 async function download(
   restic: Restic,
   destination: Destination,
-  choice: BackupChoice,
+  choice: BackupChoice & Workspace,
   progress: ProgressLine,
 ): Promise<Download> {
   const chosen = selectClusterSnapshot(await listClusterSnapshots(restic), choice);
   if (!chosen.ok) throw new Error(chosen.error);
-  const path = join(restic.directory, "download.bak");
-  const wanted = { snapshotId: chosen.value.id, passphrase: destination.password, path };
-  const [{ key, head }, repositoryId] = await Promise.all([
-    downloadClusterBackup(restic, wanted, (bytes) =>
-      progress.update(`downloading the cluster's backup: ${formatSize(bytes)}`),
-    ).catch((error: unknown) => {
-      const remedy = "If it is damaged, choose an earlier one with --backup-time.";
-      const name = chosen.value.id.slice(0, 8);
-      throw new Error(`snapshot ${name} cannot be read: ${errorMessage(error)}\n${remedy}`);
-    }),
-    readRepositoryId(restic),
-  ]);
+
+  const wanted = { snapshotId: chosen.value.id, passphrase: destination.password };
+  const repositoryId = await readRepositoryId(restic);
+  const files = await downloadClusterBackup(restic, wanted, (bytes, total) =>
+    progress.update(
+      `downloading the cluster's backup: ${formatSize(bytes)} of ${formatSize(total)}`,
+    ),
+  ).catch(async (error: unknown) => {
+    throw await explainFailedDownload(restic, error);
+  });
+  const { path, head, directory } = files;
+  const key = choice.isInStateDir ? files.key : await joinClusterDownload(files, wanted.passphrase);
+
   progress.update("looking for the snapshots of volumes");
-  const found = await findSets(destination, head, choice.backupTime);
+  const found = await findSets(destination, head, choice);
   const report = buildRestoreReport(head, chosen.value, found);
   const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   const offsite = {
     destination: encode(encodeDestination({ ...destination, repositoryId })),
     sets: [...found].flatMap(([setId, set]) => toSetRestore(head, setId, set)),
   };
-  return { report, source: { path, header: encode(key.header), key: encode(key.key), offsite } };
+  const source = { path, header: encode(key.header), key: encode(key.key), offsite };
+  return { report, source: choice.isInStateDir ? { ...source, archives: directory } : source };
+}
+
+/** A restore's own errors do not tell a missing pack from one that it cannot reach. */
+async function explainFailedDownload(restic: Restic, error: unknown): Promise<unknown> {
+  const cause = isResticError(error, "failed")
+    ? await checkPacks(restic).catch((found: unknown) => found)
+    : error;
+  if (!isResticError(cause, "damaged")) return error;
+  const [reason] = errorMessage(error).split("\n");
+  return new Error(`the backup is damaged: ${reason}\nChoose an earlier one with --backup-time.`);
 }
 
 function toSetRestore(head: BackupHeader, setId: string, found: FoundSet): SetRestore[] {
@@ -124,13 +166,13 @@ function toSetRestore(head: BackupHeader, setId: string, found: FoundSet): SetRe
 async function findSets(
   destination: Destination,
   head: BackupHeader,
-  time: number | undefined,
+  choice: BackupChoice & Workspace,
 ): Promise<ReadonlyMap<string, FoundSet>> {
   const found = new Map<string, FoundSet>();
   const queue = (head.offsite?.sets ?? []).values();
   const work = async (): Promise<void> => {
     for (const { id, repositories } of queue) {
-      found.set(id, await findSet(destination, repositories, time));
+      found.set(id, await findSet(destination, repositories, choice));
     }
   };
   await Promise.all(Array.from({ length: LOOKUPS_MAX }, work));
@@ -141,7 +183,7 @@ async function findSets(
 async function findSet(
   destination: Destination,
   repositories: readonly string[],
-  time: number | undefined,
+  { backupTime, scratch }: BackupChoice & Workspace,
 ): Promise<FoundSet> {
   let isLater = false;
   for (const repository of repositories) {
@@ -149,13 +191,13 @@ async function findSet(
     try {
       snapshots = await withRestic(
         locateRepository(destination, repository),
-        {},
+        { scratch },
         listIntactSetSnapshots,
       );
     } catch (error) {
       if (!isResticError(error, "no-repository")) return { error: errorMessage(error) };
     }
-    const snapshot = snapshots.find((candidate) => isTakenBy(candidate, time));
+    const snapshot = snapshots.find((candidate) => isTakenBy(candidate, backupTime));
     if (snapshot !== undefined) return { repository, snapshot };
     isLater ||= snapshots.length > 0;
   }

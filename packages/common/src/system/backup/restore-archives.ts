@@ -1,8 +1,28 @@
 /** Restores a backup's bundle archives to where the managers of a new cluster expect them. */
-import { constants, copyFileSync, fsyncSync, mkdirSync, writeSync } from "node:fs";
+import {
+  constants,
+  copyFileSync,
+  fsyncSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../result.ts";
+import { syncDirectory } from "../fs/replace-file.ts";
 import { type VerifiedBackupFile, withOpenFile } from "./backup-file.ts";
+
+/** Takes over downloaded archives, so that the disk never holds one twice. */
+export function moveBundleArchives(from: string, manager: string): void {
+  const to = join(manager, "manager", "bundles");
+  mkdirSync(to, { recursive: true, mode: 0o700 });
+  for (const name of readdirSync(from).filter((name) => /^[0-9a-f]{64}$/.test(name))) {
+    withOpenFile(join(from, name), "r", fsyncSync);
+    renameSync(join(from, name), join(to, name));
+  }
+  syncDirectory(to);
+}
 
 /** `managers` lists the managers' state directories. Each manager gets its own copy. */
 export function restoreBundleArchives(

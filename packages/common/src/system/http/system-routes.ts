@@ -64,6 +64,8 @@ export interface NodeInfoFields {
   readonly id: string;
   readonly name: string;
   readonly plane: string;
+  /** A node outside a cluster names it, so that a restore can download into it. */
+  readonly stateDir?: string;
   /** Further rows of `DriverStatus`. */
   readonly driverStatus?: readonly (readonly string[])[];
   readonly swarm: ApiInfo["Swarm"];
@@ -104,7 +106,7 @@ export function infoReply(node: NodeInfoFields): Reply {
     NCPU: os.cpus().length,
     MemTotal: os.totalmem(),
     GenericResources: null,
-    DockerRootDir: "",
+    DockerRootDir: node.stateDir ?? "",
     HttpProxy: "",
     HttpsProxy: "",
     NoProxy: "",

@@ -148,6 +148,14 @@ function describeTimes(snapshots: readonly ResticSnapshot[]): string {
   return times[0] ? `, from ${times.at(-1)} to ${times[0]}` : "";
 }
 
+/** restic cannot delete a repository, so its config and keys stay. */
+export async function eraseRepository(restic: Restic): Promise<void> {
+  if (restic.url.startsWith("/")) await fs.rm(`${restic.url}/reserve`, { force: true });
+  const ids = (await listResticSnapshots(restic)).map(({ id }) => id);
+  while (ids.length > 0) await runLocking(restic, ["forget", ...ids.splice(0, FORGET_MAX)]);
+  await runLocking(restic, ["prune"]);
+}
+
 function isHeld(snapshot: ResticSnapshot, by?: keyof typeof TAG_DAYS): boolean {
   return Object.entries(TAG_DAYS).some(
     ([tag, days]) =>

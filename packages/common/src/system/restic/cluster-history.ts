@@ -8,9 +8,10 @@ import { join } from "node:path";
 import type { Result } from "../../result.ts";
 import type { BackupHeader } from "../../wire/backup.ts";
 import { encodeJsonHeader } from "../../wire/json-header.ts";
-import { readBackup, writeBackup } from "../backup/backup-file.ts";
+import { deriveBackupKey, openBackup, writeBackup } from "../backup/backup-file.ts";
 import { createSealedFileKey, type SealedFileKey, StreamEncryptor } from "../crypto/sealed-file.ts";
-import { listResticSnapshots, readTags } from "./repository.ts";
+import { requireRoom } from "../fs/disk-space.ts";
+import { listResticSnapshots, readTags, requireRoomForSnapshot } from "./repository.ts";
 import type { Restic } from "./restic.ts";
 
 export const CLUSTER_FILES = { state: "cluster.bak", archives: "archives", index: "volumes.json" };
@@ -38,19 +39,34 @@ export async function listClusterSnapshots(restic: Restic): Promise<readonly Clu
   );
 }
 
+/** A backup file without archives, and a directory with those that `head` lists. */
+export interface ClusterDownload {
+  readonly path: string;
+  readonly key: SealedFileKey;
+  readonly head: BackupHeader;
+  readonly state: Uint8Array;
+  readonly directory: string;
+}
+
 /**
- * Writes a snapshot as an ordinary backup file, and returns its key and header. An archive that
- * is damaged is left out and named in `missingBundles`. It writes nothing to the repository.
+ * An archive that is damaged is deleted, and named in `missingBundles`. It writes nothing to the
+ * repository.
  */
 export async function downloadClusterBackup(
   restic: Restic,
-  wanted: { readonly snapshotId: string; readonly passphrase: string; readonly path: string },
-  onProgress: (bytes: number) => void = () => undefined,
-): Promise<{ readonly key: SealedFileKey; readonly head: BackupHeader }> {
+  wanted: { readonly snapshotId: string; readonly passphrase: string },
+  onProgress: (bytes: number, total: number) => void,
+): Promise<ClusterDownload> {
+  const total = await requireRoomForSnapshot(restic, wanted.snapshotId);
   const target = await fs.mkdtemp(join(restic.directory, "cluster-"));
-  await restic.run(["restore", wanted.snapshotId, "--no-lock", "--target", target], { onProgress });
-  const stored = await readBackup(join(target, CLUSTER_FILES.state), async () => wanted.passphrase);
-  const { head: bare, state } = unwrap(stored);
+  await restic.run(["restore", wanted.snapshotId, "--no-lock", "--target", target], {
+    onProgress: (bytes) => onProgress(Math.min(bytes, total), total),
+  });
+
+  const path = join(target, CLUSTER_FILES.state);
+  const key = unwrap(await deriveBackupKey(path, async () => wanted.passphrase));
+  const { head: bare, state } = unwrap(openBackup(path, key));
+
   const directory = join(target, CLUSTER_FILES.archives);
   const [archives, missing] = [[] as { digest: string; bytes: number }[], [] as string[]];
   for (const name of await fs.readdir(directory)) {
@@ -58,11 +74,24 @@ export async function downloadClusterBackup(
     for await (const chunk of createReadStream(join(directory, name))) hash.update(chunk);
     const { size: bytes } = await fs.stat(join(directory, name));
     if (hash.digest("hex") === name) archives.push({ digest: `sha256:${name}`, bytes });
-    else missing.push(`sha256:${name}`);
+    else {
+      missing.push(`sha256:${name}`);
+      await fs.rm(join(directory, name));
+    }
   }
   missing.push(...(bare.missingBundles ?? []));
   const head = { ...bare, archives, ...(missing.length > 0 && { missingBundles: missing }) };
-  const key = await createSealedFileKey(wanted.passphrase);
+  return { path, key, head, state, directory };
+}
+
+/** Moves the archives into the backup file, and returns the file's new key. */
+export async function joinClusterDownload(
+  { path, head, state, directory }: ClusterDownload,
+  passphrase: string,
+): Promise<SealedFileKey> {
+  const { archives = [] } = head;
+  await requireRoom(directory, { bytes: Math.max(0, ...archives.map(({ bytes }) => bytes)) });
+  const key = await createSealedFileKey(passphrase);
   async function* seal(): AsyncGenerator<Uint8Array> {
     const sealer = new StreamEncryptor(key);
     yield Buffer.concat([key.header, ...sealer.push(encodeJsonHeader(head))]);
@@ -73,7 +102,8 @@ export async function downloadClusterBackup(
     }
     yield Buffer.concat([...sealer.push(state), sealer.end()]);
   }
-  return { key, head: unwrap(await writeBackup(wanted.path, key, seal())).head };
+  unwrap(await writeBackup(path, key, seal()));
+  return key;
 }
 
 function unwrap<T>(result: Result<T, string>): T {

@@ -1,11 +1,13 @@
 /** What Skein does with any restic repository: open it, list its snapshots, and wait for locks. */
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
+import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { isVersionBelow } from "../../preflight/host.ts";
 import { parseProcessStat } from "../../proc-stat.ts";
 import { decodeJson } from "../../schema.ts";
+import { requireRoom } from "../fs/disk-space.ts";
 import { readProcOrEmpty } from "../process/proc-file.ts";
 import type { Restic, RunOptions } from "./restic.ts";
 import { ignoreResticError, isResticError, ResticError } from "./restic-error.ts";
@@ -138,6 +140,24 @@ async function maybeUnlock(restic: Restic): Promise<boolean> {
   return true;
 }
 
+const statsSchema = v.object({ total_size: v.number(), total_file_count: v.number() });
+
+/** Throws unless the snapshot's files fit into the session's directory. Returns their size. */
+export async function requireRoomForSnapshot(restic: Restic, id: string): Promise<number> {
+  const stats = await queryRestic(restic, ["stats", id], statsSchema);
+  await requireRoom(dirname(restic.directory), {
+    bytes: stats.total_size,
+    files: stats.total_file_count,
+  });
+  return stats.total_size;
+}
+
+/**
+ * restic writes each pack to the disk before it sends it, up to six at a time. Most backups fill
+ * less than one, and must not be refused for the room of six.
+ */
+const PACK_BYTES = 16 * 2 ** 20;
+
 interface SnapshotRequest {
   /** Wall time of the data. */
   readonly takenAt: number;
@@ -156,6 +176,8 @@ export async function saveSnapshot(
   { takenAt, host, tags, flags, paths }: SnapshotRequest,
   options: RunOptions,
 ): Promise<{ readonly id: string; readonly bytes: number }> {
+  await requireRoom(dirname(restic.directory), { bytes: PACK_BYTES, priority: "urgent" });
+
   const time = new Date(takenAt).toISOString().replace("T", " ").replace("Z", "");
   const args = ["backup", "--json", "--time", time, "--host", host, "--tag", tags.join(",")];
   const output = await runLocking(restic, [...args, ...flags, "--", ...paths], options);

@@ -10,6 +10,7 @@ type ResticErrorKind =
   | "locked"
   | "damaged"
   | "full"
+  | "no-local-room"
   | "failed";
 
 /** The message never contains a credential. */
@@ -52,9 +53,13 @@ const DAMAGE = new RegExp(
     "invalid data ret|ciphertext verif|could be damaged",
 );
 /** restic also calls a pack missing or damaged if it could not list or download it. */
-const UNREACHABLE = /^List\(|failed to download|download error/m;
+const UNREACHABLE =
+  /^List\(|failed to download|download error|dial tcp|connection (reset|lost)|i\/o timeout/m;
 /** SFTP has no code for a full disk, and S3 servers differ. */
 const FULL = /no space left|quota.*exceeded|SSH_FX_FAILURE|minimum free/i;
+const LOCAL_FULL = /no space left|disk quota exceeded/;
+/** The path is that of a session's own directory, with restic's cache and temporary packs. */
+const SCRATCH_FULL = new RegExp(`skein-restic-.*(${LOCAL_FULL.source})`);
 
 export const BEYOND_REPAIR =
   "Backups repair most damage. If it stays, move the repository away and run: skein backup --to …";
@@ -70,6 +75,7 @@ export function explainResticFailure(
     readonly code: number | null;
     /** Why restic did not end by itself. */
     readonly ended: string | undefined;
+    readonly command?: string | undefined;
     readonly errors: readonly string[];
   },
   { url, password, environment }: RepositoryAccess,
@@ -106,10 +112,20 @@ export function explainResticFailure(
     failure.ended ?? (isIncomplete ? "restic could not read every file" : "restic failed");
   const reason = shown.join("; ").slice(0, REASON_LENGTH_MAX);
   const message = reason === "" ? head : `${head}: ${reason}`;
+  return classifyFailure(text, message, failure.command);
+}
+
+function classifyFailure(text: string, message: string, command: string | undefined): ResticError {
+  // A restore writes nothing to the destination.
+  if ((command === "restore" ? LOCAL_FULL : SCRATCH_FULL).test(text)) {
+    return new ResticError("no-local-room", `${message}\nFree some space on the node's disk.`);
+  }
+
   const packs = text.match(CORRUPT_PACK) ?? [];
   const isDamaged = packs.length > 0 || MISSING_PACK.test(text) || DAMAGE.test(text);
   if (isDamaged && !UNREACHABLE.test(text))
     return new ResticError("damaged", `${message}\n${BEYOND_REPAIR}`, packs);
+
   if (!FULL.test(text)) return new ResticError("failed", message);
   const remedy = "Free some space on that disk, or keep less with the label skein.snapshot.keep.";
   return new ResticError("full", `${message}\n${remedy}`);

@@ -10,7 +10,6 @@
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
 import { promises as fs, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import * as v from "valibot";
@@ -54,8 +53,8 @@ const ACCEPTED = [...S3_VARIABLES, "RESTIC_KEY_HINT"];
 const O_TMPFILE = 0o20000000 | fs.constants.O_DIRECTORY;
 
 export interface ResticOptions {
-  /** Where the session's private directory is made. The default is the system's. */
-  readonly scratch?: string;
+  /** Where the session's private directory is made. Not in /tmp, which may be memory. */
+  readonly scratch: string;
   readonly signal?: AbortSignal;
   /** Gives restic access to containers' files, also on a rootless node. */
   readonly inUserNamespace?: boolean;
@@ -93,7 +92,7 @@ export async function withRestic<T>(
     const remedy = suggestInstall(readHostFacts(), ["restic"]);
     throw new ResticError("not-installed", `restic is not installed\n${remedy}`);
   }
-  const { scratch = tmpdir() } = options;
+  const { scratch } = options;
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 });
   const directory = await fs.mkdtemp(join(scratch, `skein-restic-${process.pid}-`));
   let key: fs.FileHandle | undefined;
@@ -242,7 +241,7 @@ async function runRestic(
     if (killedBy === "SIGKILL") stopReason ??= explainMemoryKill(child);
     const ended = stopReason ?? (killedBy === null ? undefined : `restic was ended by ${killedBy}`);
     errors.unshift(...(await readSshErrors(session)));
-    throw explainResticFailure({ code, ended, errors }, access);
+    throw explainResticFailure({ code, ended, errors, command: args[0] }, access);
   } finally {
     clearInterval(timer);
     signal?.removeEventListener("abort", cancel);

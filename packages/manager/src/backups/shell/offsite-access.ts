@@ -4,6 +4,7 @@
  */
 import { scrypt } from "node:crypto";
 import { existsSync, promises as fs } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "@skein/common/error-message";
 import {
   CLUSTER_REPOSITORY,
@@ -16,7 +17,9 @@ import {
 import { explainMissingRepository } from "@skein/common/model/offsite-destination";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
+import type { VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
+import { eraseRepository } from "@skein/common/system/restic/checked-backup";
 import {
   maybeCreateRepository,
   queryRestic,
@@ -34,6 +37,7 @@ import * as v from "valibot";
 import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { CaServer } from "../../trust/ca-server.ts";
+import { listExclusiveRepositories } from "../deleted-sets.ts";
 
 import { Verification, type VerificationDeps } from "./verification.ts";
 
@@ -51,6 +55,8 @@ type History = readonly (OffsiteSnapshot & { readonly repository: string })[];
 /** Checks of a new destination that run, or whose result waits for its client, and for how long. */
 const CREATIONS_MAX = 32;
 const CREATION_TTL_MS = 60_000;
+/** Clients hedge after a longer wait than this. */
+const ERASE_WAIT_MS = 1000;
 
 export class OffsiteAccess {
   readonly #deps: OffsiteAccessDeps;
@@ -61,8 +67,14 @@ export class OffsiteAccess {
   readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
   readonly #preparing = new Map<string, Promise<Result<RepositoryAccess, string>>>();
   readonly #listings = new Map<string, Promise<Result<History, string>>>();
+  readonly #erasures = new Map<string, Promise<Result<void, string>>>();
   /** Apart, so that a destination that does not respond keeps nobody from choosing another. */
-  readonly #queues = { create: createQueue(), prepare: createQueue(), list: createQueue() };
+  readonly #queues = {
+    create: createQueue(),
+    prepare: createQueue(),
+    list: createQueue(),
+    erase: createQueue(),
+  };
 
   constructor(deps: OffsiteAccessDeps) {
     this.#deps = deps;
@@ -133,6 +145,27 @@ export class OffsiteAccess {
       history.push(...found.map((snapshot) => ({ ...snapshot, repository })));
     }
     return history;
+  }
+
+  /** Deletes a set's snapshots. Undefined while that runs: the caller then asks again. */
+  async erase(set: VolumeSet): Promise<Result<void, string> | undefined> {
+    const key = `${set.id} ${set.version}`;
+    const erasure = this.#erasures.get(key) ?? this.#queues.erase(() => this.#erase(set));
+    this.#erasures.set(key, erasure);
+    const result = await Promise.race([erasure, sleep(ERASE_WAIT_MS, undefined)]);
+    if (result !== undefined) this.#erasures.delete(key);
+    return result;
+  }
+
+  async #erase(set: VolumeSet): Promise<void> {
+    const destination = this.readDestination();
+    await this.check(destination);
+    for (const repository of listExclusiveRepositories(this.#deps.view, set)) {
+      const access = locateRepository(destination, repository);
+      await withRestic(access, this.#options, eraseRepository).catch(
+        ignoreResticError("no-repository"),
+      );
+    }
   }
 
   /**

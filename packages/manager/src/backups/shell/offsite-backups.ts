@@ -16,6 +16,7 @@ import { listExpiredSnapshots } from "@skein/common/model/offsite-retention";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
+import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
 import { CLUSTER_FILES } from "@skein/common/system/restic/cluster-history";
 import {
@@ -189,12 +190,8 @@ export class OffsiteBackups {
       send: (more, isRepair) => {
         // An archive's name is its digest, so one that the parent has need not be read again.
         const flags = parent && !isRepair ? ["--ignore-inode", "--parent", parent.id] : ["--force"];
-        const request = {
-          takenAt: at,
-          host: cluster.id,
-          flags,
-          paths: Object.values(CLUSTER_FILES),
-        };
+        const paths = Object.values(CLUSTER_FILES);
+        const request = { takenAt: at, host: cluster.id, flags, paths };
         return saveSnapshot(restic, { ...request, tags: [...tags, ...more] }, { cwd });
       },
       listExpired: (all, sent) => {
@@ -250,11 +247,14 @@ export class OffsiteBackups {
     const written = await writeBackup(join(cwd, CLUSTER_FILES.state), key, backup.value.chunks);
     if (!written.ok) throw new Error(written.error);
     await fs.writeFile(join(cwd, CLUSTER_FILES.index), `${JSON.stringify(index, null, 2)}\n`);
-    for (const { digest } of archives) {
+    for (const { digest, bytes } of archives) {
       const link = join(cwd, CLUSTER_FILES.archives, digest.replace("sha256:", ""));
       const path = bundles.files.path(digest);
       // The archives may be on a file system of their own.
-      await fs.link(path, link).catch(() => fs.copyFile(path, link));
+      await fs.link(path, link).catch(async () => {
+        await requireRoom(cwd, { bytes });
+        await fs.copyFile(path, link);
+      });
     }
     return { head: backup.value.head, sets, cwd };
   }

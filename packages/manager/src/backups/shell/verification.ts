@@ -10,7 +10,6 @@ import {
   locateRepository,
 } from "@skein/common/model/offsite";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { requireRoom } from "@skein/common/system/fs/disk-space";
 import {
   downloadClusterBackup,
   listClusterSnapshots,
@@ -20,7 +19,7 @@ import {
   hashLocation,
   isSnapshotSuspect,
   listResticSnapshots,
-  queryRestic,
+  requireRoomForSnapshot,
 } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
 import {
@@ -30,12 +29,12 @@ import {
   ResticError,
 } from "@skein/common/system/restic/restic-error";
 import { buildRestoreArgs, listSetSnapshots } from "@skein/common/system/restic/set-history";
-import * as v from "valibot";
 import { findBackupSource } from "../../leader/volumes/sets/coverage.ts";
 import { toShortText } from "../../leader/volumes/sets/rows.ts";
 import { findLastUpload } from "../../store/backups/offsite-plan.ts";
 import { listKnownRepositories } from "../../store/rebase-sets.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isSetDeleted } from "../deleted-sets.ts";
 
 export interface VerificationDeps {
   readonly view: ClusterView;
@@ -53,6 +52,8 @@ export class Verification {
   readonly state = {
     isDone: false,
     items: [] as { name: string; node: string; takenAt?: number; error?: string }[],
+    skipped: [] as { name: string; node: string; setId: string }[],
+    progress: { name: "", number: 0, count: 0, bytes: 0, total: 0 },
   };
   readonly ended: Promise<void>;
   readonly #deps: VerificationDeps;
@@ -66,8 +67,22 @@ export class Verification {
 
   async #run(): Promise<void> {
     const { view, onDamage, onSetDamage } = this.#deps;
-    for (const set of [undefined, ...view.volumeSets.list().filter(({ owner }) => owner)]) {
+    const all = [undefined, ...view.volumeSets.list().filter(({ owner }) => owner)];
+    for (const [index, set] of all.entries()) {
       const item = { name: set?.volumes.join() ?? "(cluster)", node: set?.owner?.nodeName ?? "" };
+      if (set && isSetDeleted(view, view.volumeSets.get(set.id) ?? set)) {
+        if (set.offsite || set.earlierRepositories)
+          this.state.skipped.push({ ...item, setId: set.id });
+        continue;
+      }
+
+      this.state.progress = {
+        name: item.name,
+        number: index + 1,
+        count: all.length,
+        bytes: 0,
+        total: 0,
+      };
       const restore = () =>
         set
           ? this.#restoreSet(set)
@@ -85,6 +100,10 @@ export class Verification {
     }
     this.state.isDone = true;
   }
+
+  readonly #onProgress = (bytes: number, total: number): void => {
+    Object.assign(this.state.progress, { bytes: Math.min(bytes, total), total });
+  };
 
   #open<T>(repository: string, use: (restic: Restic) => Promise<T>): Promise<T> {
     const { destination, scratch } = this.#deps;
@@ -104,16 +123,8 @@ export class Verification {
     }
     if (newest === undefined) throw new Error(NOT_SAVED);
     await checkStructure(restic);
-    const stats = await queryRestic(
-      restic,
-      ["stats", newest.id],
-      v.object({ total_size: v.number() }),
-    );
-    // The files are joined into one.
-    await requireRoom(this.#deps.scratch, { bytes: 2 * stats.total_size });
-    const path = join(restic.directory, "download.bak");
-    const wanted = { snapshotId: newest.id, passphrase: destination.password, path };
-    const { head } = await downloadClusterBackup(restic, wanted);
+    const wanted = { snapshotId: newest.id, passphrase: destination.password };
+    const { head } = await downloadClusterBackup(restic, wanted, this.#onProgress);
     this.#listed = head.offsite?.sets.map(({ id }) => id);
     if (head.missingBundles) throw new Error(`it lacks files of ${head.missingBundles.join(", ")}`);
     return newest.takenAt;
@@ -121,7 +132,7 @@ export class Verification {
 
   /** Undefined if it has no snapshot, and is not meant to. */
   async #restoreSet(set: VolumeSet): Promise<number | undefined> {
-    const { view, scratch } = this.#deps;
+    const { view } = this.#deps;
     const isCovered = findBackupSource(view, set) !== undefined;
     for (const repository of listKnownRepositories(view.cluster?.id ?? "", set)) {
       const takenAt = await this.#open(repository, async (restic) => {
@@ -138,10 +149,9 @@ export class Verification {
         const isPartial = isCovered && set.volumes.some((name) => !newest.volumes.includes(name));
         if (isPartial || this.#listed?.includes(set.id) === false) throw new Error(NOT_SAVED);
         await checkStructure(restic);
-        await requireRoom(scratch, { bytes: newest.bytes });
-        await restic.run(
-          await buildRestoreArgs(restic, newest.id, join(restic.directory, "files")),
-        );
+        const total = await requireRoomForSnapshot(restic, newest.id);
+        const args = await buildRestoreArgs(restic, newest.id, join(restic.directory, "files"));
+        await restic.run(args, { onProgress: (bytes) => this.#onProgress(bytes, total) });
         return newest.takenAt;
       });
       if (takenAt !== undefined) return takenAt;

@@ -8,6 +8,7 @@ import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { RestoreSource, VolumeSet } from "@skein/common/model/volume-set";
 import type { Result } from "@skein/common/result";
 import { ApiException, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
+import { listExclusiveRepositories } from "../../../backups/deleted-sets.ts";
 import * as plans from "../../../leader/volumes/sets/requests.ts";
 import type { SetContext } from "../../../leader/volumes/sets/rows.ts";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
@@ -137,6 +138,10 @@ function setHandler(verb: string, known: readonly string[], plan: Planner): ApiH
       if (backend.findResult(id) !== undefined) continue;
       const context = { view: backend.view, wall: backend.wall(), newId: () => backend.newId() };
       const { command, setId } = query.unwrap(plan(context, query.selector, query));
+      // The row is the only record of the snapshots, so it goes last.
+      if (query.flag("snapshots") && !(await maybeEraseSnapshots(backend, query))) {
+        return acceptedReply(backend, setId);
+      }
       if (query.flag("dry-run")) {
         return acceptedReply(backend, setId, command.sets.find((set) => set.id === setId)?.row);
       }
@@ -147,6 +152,23 @@ function setHandler(verb: string, known: readonly string[], plan: Planner): ApiH
     }
     return query.refuse(409, "it kept changing\nTry again.");
   });
+}
+
+/** False while they are being deleted. The client repeats its request until the set is gone. */
+async function maybeEraseSnapshots(
+  { view, offsite }: ApiBackend,
+  query: SetQuery,
+): Promise<boolean> {
+  const set = view.volumeSets.get(query.required("copy"));
+  if (set === undefined) query.refuse(400, "--snapshots needs a copy that is off site only");
+  if (!offsite || listExclusiveRepositories(view, set).length === 0) {
+    query.refuse(409, "its snapshots belong to another volume or cluster too\nOmit --snapshots.");
+  }
+  if (query.flag("dry-run")) return false;
+
+  const erased = await (await offsite.load()).erase(set);
+  if (erased?.ok === false) query.refuse(409, erased.error);
+  return erased !== undefined;
 }
 
 /** There is no set after the request that discards the last of it. */
@@ -197,7 +219,9 @@ export const VOLUME_SET_HANDLERS = {
       return plans.planRestore(context, selector, { source, isOwnerOff, ...query.target });
     },
   ),
-  "volume-discard": setHandler("discard a copy of", ["copy"], (context, selector, query) =>
-    plans.planDiscard(context, selector, query.required("copy")),
+  "volume-discard": setHandler(
+    "discard a copy of",
+    ["copy", "snapshots"],
+    (context, selector, query) => plans.planDiscard(context, selector, query.required("copy")),
   ),
 } as const;
