@@ -10,6 +10,7 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
 import { IMAGE_MEDIA_TYPES } from "@skein/common/image/manifest";
+import { silentLog } from "@skein/common/io/log";
 import { NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
 import { removeTree } from "@skein/common/system/bundle/unpack";
 import { imageDigestReply } from "@skein/common/system/image/distribution";
@@ -29,6 +30,7 @@ import {
 } from "@skein/worker/images/image-layers";
 import { LAYER_SHARED_BYTES_MIN } from "@skein/worker/images/layer-blobs";
 import { LocalImageStore } from "@skein/worker/images/local-image-store";
+import { openNodeImageService } from "@skein/worker/images/open-images";
 import { expect } from "chai";
 import { tinyArchive, tinyImage, tinyLayer } from "../images/support/tiny-image.ts";
 import { asRegistry, computeDigest } from "../support/image.ts";
@@ -504,5 +506,17 @@ describe("an image store", function () {
         basename(layerPath(root, computeDigest(base))),
       ]);
     });
+  });
+
+  it("gets a built layer again that was sent before, if it lacks that layer", async () => {
+    const file = join(root, "layer.tar");
+    await fs.writeFile(file, base);
+    const image = { config: tinyImage([base]).config, layers: [{ file }], names: ["built"] };
+    for (const stateDir of [join(root, "first"), join(root, "second")]) {
+      const clock = { now: () => instant(0) };
+      const options = { stateDir, cacheDirectory: stateDir, clock, log: silentLog };
+      const images = openNodeImageService(options);
+      expect(await images.unpack((await images.put(image)).digest)).to.have.length(1);
+    }
   });
 });

@@ -10,6 +10,7 @@ import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { type ArchiveFetchDeps, fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { requestEviction } from "@skein/common/system/http/eviction-request";
+import { BoundedCache } from "@skein/common/system/image/bounded-cache";
 import { computeBlobDigest, decodeImageConfig } from "@skein/common/system/image/documents";
 import { serveImageRoute } from "@skein/common/system/image/image-api";
 import { ImageError } from "@skein/common/system/image/image-error";
@@ -43,8 +44,10 @@ export interface NodeImageServiceOptions {
 // Images are reopened at every join or leave, but each directory must keep a single owner.
 const STORES = new Map<string, Promise<LocalImageStore>>();
 const LAYERS = new Map<string, ImageLayerCache>();
-/** The layer files that `put` has sent to a store. It grows by a path for each new layer. */
-const SENT_LAYERS = new Set<string>();
+/** Enough for the images that a node builds regularly. A forgotten layer is only sent again. */
+const SENT_LAYERS_MAX = 1000;
+/** The layer files that `put` has lately sent to a store. */
+const SENT_LAYERS = new BoundedCache<true>(SENT_LAYERS_MAX);
 
 export function openNodeImageService(options: NodeImageServiceOptions): NodeImageService {
   const { stateDir, cluster, log } = options;
@@ -203,13 +206,13 @@ async function put(client: ImageClient, { config, layers, names }: NewImage): Pr
         ...sent,
       ]),
     );
-  const unsent = files.filter(({ path }) => !SENT_LAYERS.has(path));
+  const unsent = files.filter(({ path }) => !SENT_LAYERS.get(path));
   await load(unsent).catch((error: unknown) => {
     // The store may have deleted a layer since, or be another store.
     if (unsent.length < files.length) return load(files);
     throw error;
   });
-  for (const { path } of files) SENT_LAYERS.add(path);
+  for (const { path } of files) SENT_LAYERS.set(path, true);
   return resolve(client, names[0] ?? computeBlobDigest(config));
 }
 
