@@ -2,6 +2,7 @@
  * When Skein runs as root, a task without a configured user can access its own resources, but none
  * of the node's or another service's.
  */
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
@@ -9,9 +10,10 @@ import { expect } from "chai";
 import { type Headers, pack } from "tar-stream";
 import { Machine } from "../support/machine.ts";
 import { taskDirectory } from "../support/task-directory.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 30_000;
+const NOBODY = 65_534;
 const SLEEP = "exec sleep 3000";
 /** Tries to access the given socket, process and paths, and prints the outcome of each. */
 const THIEF = `
@@ -133,6 +135,51 @@ describe("a task's own user", function () {
     await create("backup", ["/bin/sh", "-c", script], { Mounts });
     const other = await line("backup", "user ");
     expect(other).to.match(/ 3$/).and.not.include(user);
+  });
+
+  it("is alone in reading its bundle, also one that an earlier release left open", async () => {
+    const source = join(directory, "bundled");
+    mkdirSync(source);
+    writeFileSync(join(source, ".env"), "plover");
+    expect((await machine.skein("bundle", "push", "app", source)).code).to.equal(0);
+    const run = async (name: string, settings = {}) => {
+      const script = `echo "$(cat $PWD/.env) $PWD $(id -u)"; cd /; ${SLEEP}`;
+      await create(name, ["/bin/sh", "-c", script], { Image: "bundle:app", ...settings });
+      const [, path = "", uid] = (await line(name, "plover ")).split(" ");
+      return { path, uid: Number(uid) };
+    };
+    const { path } = await run("as-root", { User: "root" });
+    const canRead = (uid: number, gid = uid) =>
+      spawnSync("cat", [join(path, ".env")], { uid, gid }).status === 0;
+    expect(canRead(NOBODY)).to.equal(false);
+
+    const tasks = await Promise.all([run("first"), run("second", { ReadOnly: true })]);
+    const expectOnlyTasks = () => {
+      expect(tasks.map(({ uid }) => canRead(uid))).to.deep.equal([true, true]);
+      expect([canRead(NOBODY), canRead(NOBODY, 0)]).to.deep.equal([false, false]);
+    };
+    expectOnlyTasks();
+
+    await machine.kill();
+    // This gives it the mode of a directory without an ACL, and removes the ACL.
+    chmodSync(source, 0o555);
+    rmSync(join(source, ".env"));
+    execFileSync("cp", ["-rT", "--preserve=mode", source, path]);
+    expect(canRead(NOBODY, 0)).to.equal(true);
+    await machine.start();
+    await eventually(DEADLINE_MS, "the bundle is closed", async () => expectOnlyTasks());
+
+    await until(DEADLINE_MS, "a manager", async () => {
+      return (await machine.request("GET /services")).status === 200;
+    });
+    await run("switches", { User: "root:1234" });
+    expect(canRead(1234)).to.equal(true);
+    const body = { User: "4321", Cmd: ["cat", ".env"], AttachStdout: true };
+    const { Id } = await containerOf("first");
+    const exec = await machine.request(`POST /containers/${Id}/exec`, { body });
+    const output = await machine.request(`POST /exec/${Object(exec.body).Id}/start`, { body: {} });
+    expect(String(output.bytes)).to.include("plover");
+    expectOnlyTasks();
   });
 
   it("listens at a low port that its service publishes", async () => {

@@ -27,7 +27,7 @@ describe("the cache of bundles", () => {
     const program = spawn("cat", { cwd: running });
     try {
       await once(program, "spawn");
-      cache.closeMountedBundles();
+      await cache.closeOldBundles();
       for (const path of [running, ...copied])
         expect((await fs.lstat(path)).isDirectory()).to.equal(true);
       expect(await fs.readlink(old)).to.equal(join(directory, "mounted", digest.slice(7)));

@@ -8,6 +8,7 @@ import {
   FILE_MODE_EXECUTE,
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
+import { grantBundleAccess } from "./bundle-access.ts";
 import { createBundleCopy } from "./bundle-copy.ts";
 import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
 import type { Cgroups } from "./limits/cgroup.ts";
@@ -89,6 +90,10 @@ export async function prepareTask(
   const credentials = { user: user?.value, rights: rights.value };
   const targets = (spec.mounts ?? []).map(({ target }) => target);
   const covered = onHost === undefined ? [...deps.hidden(), ...targets] : [];
+  if (spec.bundle && spec.directory && user) {
+    await grantBundleAccess(spec.directory, [user.value]);
+    covered.push(spec.directory);
+  }
   const check = { spec, ...credentials, program: onHost?.value.program, covered };
   const denied = await checkTaskAccess(check);
   if (denied !== undefined) return fail(denied);
@@ -184,7 +189,7 @@ interface TaskAccessCheck {
   readonly rights: readonly string[] | undefined;
   /** Absolute path, if known. */
   readonly program: string | undefined;
-  /** Paths that are hidden or mounted over for the task, so the node's permissions do not apply. */
+  /** Paths that are hidden, mounted over or granted to the task, so their modes do not apply. */
   readonly covered: readonly string[];
 }
 

@@ -138,7 +138,7 @@ export function openContent(
   const directory = resolveBundleDirectory(stateDir, config.nodeId);
   const common = { clock, log, metrics };
   const bundles = new BundleCache({ directory, network, managers, ...common });
-  bundles.closeMountedBundles();
+  void bundles.closeOldBundles();
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
   const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
   const fetcher = new ContentFetcher(bundles, images);
