@@ -137,6 +137,7 @@ const ONLY_LONG = [
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
   "test/production/bad-releases.test.ts", // test/sim/releases, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
+  "test/production/full-disk.test.ts", // test/failures/disk-full.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
   "test/released/backups.test.ts", // test/machines/disaster.test.ts

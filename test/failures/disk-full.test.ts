@@ -48,6 +48,8 @@ const isRoot = process.getuid?.() === 0;
     expect(error).to.match(/the leader's disk is full, so nothing was written/);
     const pid = cluster.managers()[0]?.pids.manager;
     expect((await cluster.request("GET /configs")).status).to.equal(200);
+    const removal = await cluster.request(`DELETE /configs/${accepted.pop()}`);
+    expect(removal.status, "a removal may use the log's reserve").to.equal(204);
     rmSync(filler);
     for (let at = 0; ; at += 1) {
       if ((await create(`after-${at}`)).status === 201) break;

@@ -229,7 +229,7 @@ export class SimDisk implements Disk {
     const { path, file, mode, position } = at;
     const growth = position + bytes.length - file.size;
     const room = growth > 0 ? this.#capacityBytes - this.usedBytes() : growth;
-    const change = () => file.change(position, bytes, mode === "create-synced");
+    const change = () => file.change(position, bytes, mode.endsWith("-synced"));
     if (room >= growth) return success(undefined, change());
     const fitting = Math.max(0, bytes.length - (growth - Math.max(0, room)));
     if (fitting > 0) file.change(position, bytes.subarray(0, fitting));
@@ -332,7 +332,9 @@ interface OpenPlace {
 
 function isSynced({ kind, mode }: CallTarget): boolean {
   return (
-    kind === "sync" || kind === "syncDirectory" || (kind === "write" && mode === "create-synced")
+    kind === "sync" ||
+    kind === "syncDirectory" ||
+    (kind === "write" && mode?.endsWith("-synced") === true)
   );
 }
 

@@ -26,6 +26,7 @@ import {
   removeStoreKey,
   writeStoreKey,
 } from "@skein/common/system/crypto/store-key-file";
+import { useBallast } from "@skein/common/system/fs/ballast";
 import { setEvictor } from "@skein/common/system/fs/disk-space";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
 import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
@@ -114,6 +115,7 @@ async function main(): Promise<void> {
   handleUncaughtErrors(adapters);
   const directory = join(stateDir, "manager");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
+  useBallast(stateDir);
   const lock = lockDirectory(directory);
   if (!lock.ok) throw new ManagerStartError(lock.error.message);
   // A worker writes the mark and then ends the lock's holder, so this check follows the lock.

@@ -37,6 +37,7 @@ import {
   restrictToManagers,
 } from "./replication/redirect.ts";
 import { reportQueueDepths } from "./replication/report-depths.ts";
+import { classifyReserveUse } from "./replication/reserve.ts";
 import { SnapshotExchange } from "./replication/snapshot-exchange.ts";
 import { StateDigestChecker } from "./replication/state-audit.ts";
 import { StoreStateMachine } from "./replication/state-machine.ts";
@@ -189,7 +190,7 @@ export class Manager {
       isClosed: this.#closed,
       leads: this.#duties !== undefined,
       waiting: this.#proposals.count,
-      disk: this.#disk.writeError,
+      disk: this.#disk.admitWrite(classifyReserveUse(command, request !== undefined)),
     });
     if (error !== undefined) return done(fail(error));
     const { clock, metrics } = this.#deps;

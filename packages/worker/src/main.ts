@@ -20,6 +20,7 @@ import type { Log } from "@skein/common/io/log";
 import { SHUTDOWN_SIGNAL } from "@skein/common/model/node-shutdown";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
+import { useBallast } from "@skein/common/system/fs/ballast";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
 import { yieldToTasks } from "@skein/common/system/process/background";
@@ -78,6 +79,7 @@ main().catch((error: unknown) => stop(errorMessage(error)));
 
 async function main(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
+  useBallast(stateDir);
   const lock = lockDirectory(stateDir);
   if (!lock.ok) throw new WorkerStartError(`Cannot start worker: ${lock.error.message}`);
   containBugs();

@@ -90,7 +90,7 @@ class Explorer {
   }
 
   #reopen(): void {
-    const opened = this.#world.open();
+    const opened = this.#world.open({ isDiskFull: this.#fates.below(2) === 0 });
     if (opened.ok) {
       const { recovered, state } = opened;
       const wrong = checkRecovered(this.#workload.expectation(), recovered, state);
@@ -167,7 +167,8 @@ class Explorer {
 
   #survivor(disk: SimDisk, loss: CrashLoss): Survivor {
     const clock = new VirtualClock();
-    return { clock, disk: disk.afterCrash(loss, { clock, random: this.#fates }) };
+    const isDiskFull = this.#fates.below(2) === 0;
+    return { clock, isDiskFull, disk: disk.afterCrash(loss, { clock, random: this.#fates }) };
   }
 
   #fail(where: string, what: string): never {
@@ -178,9 +179,11 @@ class Explorer {
 interface Survivor {
   readonly clock: VirtualClock;
   readonly disk: SimDisk;
+  /** The log then continues in its last segment. */
+  readonly isDiskFull: boolean;
 }
 
-function openOn({ clock, disk }: Survivor): OpenedRaftStorage | string {
+function openOn({ clock, disk, isDiskFull }: Survivor): OpenedRaftStorage | string {
   let response: OpenedRaftStorage | string = "the opening did not end";
   let ended = false;
   const options = {
@@ -195,6 +198,7 @@ function openOn({ clock, disk }: Survivor): OpenedRaftStorage | string {
     metrics: noMetrics,
     segmentBytes: SEGMENT_BYTES,
     crc32,
+    isDiskFull,
   };
   openRaftStorage(options, (result) => {
     ended = true;

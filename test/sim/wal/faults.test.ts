@@ -194,6 +194,26 @@ describe("write-ahead log: faults", () => {
     expect(seen.at(-1)).to.equal("enough");
   });
 
+  it("reopens on a full disk without giving up or needing a byte", () => {
+    const world = new WalWorld(12);
+    const options = { segmentBytes: 32 * 512, isDiskFull: true };
+    const first = world.mustOpen(options);
+    world.clock.run();
+    append(world, first.storage, 1, 1);
+    world.clock.run();
+
+    // Nothing that is freed comes back. The appends need the spare segment too.
+    world.disk.setCapacity(0);
+    for (let index = 2; index <= 25; index += 1) {
+      world.disk.crash("everything");
+      const { storage } = world.mustOpen(options);
+      expect(append(world, storage, index, index).failure).to.equal(undefined);
+    }
+
+    world.disk.setCapacity(Number.POSITIVE_INFINITY);
+    expect(lastAfterCrash(world)).to.equal(25);
+  });
+
   it("closes while a batch waits for space", () => {
     const world = new WalWorld(11);
     const { storage } = world.mustOpen();

@@ -44,10 +44,10 @@ export interface DiskFile {
 
 /**
  * `create` makes a new file or fails with `exists`. `read` and `read-write` open an existing file
- * or fail with `not-found`. `create-synced` is like `create`, but each write is durable when it
- * completes, which saves a call. A failed write then counts as a failed sync.
+ * or fail with `not-found`. In the `-synced` modes each write is durable when it completes,
+ * which saves a call. A failed write then counts as a failed sync.
  */
-export type FileOpenMode = "read" | "create" | "create-synced" | "read-write";
+export type FileOpenMode = "read" | "create" | "create-synced" | "read-write" | "read-write-synced";
 
 /** Paths are relative to the adapter's root and never leave it. "." is the root. */
 export interface Disk {

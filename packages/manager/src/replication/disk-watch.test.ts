@@ -9,6 +9,7 @@ import {
   DISK_STUCK_MS,
   DISK_TRANSFER_PAUSE_MS,
   DiskHealthMonitor,
+  FOLLOW_UP_MS,
 } from "./disk-watch.ts";
 
 /** A fake clock with a single timer, which is all that `DiskHealthMonitor` needs. */
@@ -63,16 +64,29 @@ function watched(leads = true) {
 describe("the watch on a manager's disk", () => {
   it("rejects writes, transfers leadership and retries until there is space", () => {
     const { clock, storage, state, watch, become } = watched();
-    expect(watch.writeError).to.equal(undefined);
+    expect(watch.admitWrite("none")).to.equal(undefined);
     become("short");
-    expect(watch.writeError).to.match(/full/);
+    expect(watch.admitWrite("none")).to.match(/full/);
     expect(state.handedOver).to.equal(1);
     clock.fire();
     clock.fire();
     expect(storage.retries).to.equal(2);
     become("enough");
     clock.fire();
-    expect([watch.writeError, clock.due]).to.deep.equal([undefined, undefined]);
+    expect([watch.admitWrite("none"), clock.due]).to.deep.equal([undefined, undefined]);
+  });
+
+  it("keeps the log's reserve for removals, and for a while for their follow-ups", () => {
+    const { clock, watch, become } = watched();
+    become("short");
+    expect(watch.admitWrite("follow-up")).to.match(/full/);
+    expect(watch.admitWrite("removal")).to.equal(undefined);
+    expect(watch.admitWrite("follow-up")).to.equal(undefined);
+    expect(watch.admitWrite("none")).to.match(/full/);
+    clock.time += FOLLOW_UP_MS;
+    expect(watch.admitWrite("follow-up")).to.match(/full/);
+    become("none");
+    expect(watch.admitWrite("removal")).to.match(/full/);
   });
 
   it("transfers leadership at most once a minute, and only while it leads", () => {

@@ -1,6 +1,6 @@
 /**
- * Handles a full or stuck disk. The manager transfers leadership, rejects writes before appending
- * them while the disk is full, and resumes by itself when the disk recovers. Raft needs no special
+ * Handles a full or stuck disk. The manager transfers leadership, rejects writes that free no
+ * space while the disk is full, and resumes by itself when the disk recovers. Raft needs no special
  * handling, because a member acknowledges only what it has made durable.
  */
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -10,6 +10,7 @@ import type { Instant } from "@skein/common/time";
 import { PEER_REACHABLE_MS, RAFT_TIMER_LATE_MS } from "../limits.ts";
 import type { RaftStatus } from "../raft/status.ts";
 import type { RaftStorage, WalSpaceLevel } from "../wal/raft-storage.ts";
+import type { ReserveUse } from "./reserve.ts";
 import type { WriteLatency } from "./write-latency.ts";
 
 /** How often a full disk is retried and an unresponsive disk is checked. */
@@ -18,6 +19,8 @@ export const DISK_POLL_MS = 1000;
 export const DISK_STUCK_MS = 3000;
 /** Pause between leadership transfers for disk problems, in case every manager's disk is full. */
 export const DISK_TRANSFER_PAUSE_MS = 60_000;
+/** How long after a removal its follow-ups may use the log's reserve. Tasks take time to stop. */
+export const FOLLOW_UP_MS = 5 * 60_000;
 
 export interface DiskHealthMonitorOptions {
   readonly storage: Pick<RaftStorage, "space" | "watchSpace" | "retrySpace">;
@@ -53,6 +56,7 @@ export class DiskHealthMonitor {
   /** When the log write in progress began. */
   #since: Instant | undefined;
   #resignedAt: Instant | undefined;
+  #followUpsUntil = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: DiskHealthMonitorOptions) {
@@ -60,9 +64,14 @@ export class DiskHealthMonitor {
     options.storage.watchSpace((space) => this.#spaceChanged(space));
   }
 
-  /** The reason to refuse writes, or undefined if they are allowed. */
-  get writeError(): string | undefined {
-    if (this.#options.storage.space === "enough") return undefined;
+  /** Returns the reason to refuse a write, or undefined if it is allowed. */
+  admitWrite(use: ReserveUse): string | undefined {
+    const { storage, clock } = this.#options;
+    if (use === "removal") this.#followUpsUntil = clock.now() + FOLLOW_UP_MS;
+    if (storage.space === "enough") return undefined;
+
+    const mayUseReserve = use !== "none" && clock.now() < this.#followUpsUntil;
+    if (storage.space === "short" && mayUseReserve) return undefined;
     return "the leader's disk is full, so nothing was written; free disk space on the leader";
   }
 

@@ -89,7 +89,7 @@ export class WalStorage implements RaftStorage {
     this.#end = opening.end;
   }
 
-  /** Starts a new segment, so crash debris after the old segment's last batch can never count. */
+  /** Writes the first batch. It never follows crash debris in a segment, so that cannot count. */
   start(first: WalBatch, done: (error: DiskError | undefined) => void): void {
     this.#segments.start(first, (error, segment) => {
       if (error !== undefined) return done(error);

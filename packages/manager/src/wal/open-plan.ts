@@ -7,7 +7,7 @@
  *   W5. Raft gets no data that is only in the page cache. An earlier process may have died before
  *       its last sync, or because that sync failed. So recovery rewrites the last batch in place
  *       and syncs it (earlier batches are already synced), and syncs the directory. The log then
- *       continues in a new segment.
+ *       continues in a new segment, or on a full disk in the last one if that has no debris.
  *   W6. A snapshot that is ahead of the log replaces the log. Such a snapshot came from a leader,
  *       and the process died before Raft recorded it. This never discards a committed entry.
  */
@@ -20,6 +20,8 @@ import type {
   RecoveredRaftState,
   SnapshotMeta,
 } from "../raft/protocol.ts";
+import { walBatchBytes } from "./batch.ts";
+import { alignUp, SECTOR_BYTES } from "./layout.ts";
 import type { RaftLogBuilder } from "./log-builder.ts";
 import { type LogPosition, toWalHardStateRecord, toWalRestartRecord } from "./record.ts";
 import type { ReplayedWal } from "./replay.ts";
@@ -91,6 +93,24 @@ export function planWalOpen(
     retention: fold.retention,
     rewrite: log.lastPart,
   });
+}
+
+/**
+ * Changes a plan so that the log continues in the space that it has. On a full disk, another writer
+ * would take any block or inode that the log gave up.
+ */
+export function planWalReuse(plan: WalOpenPlan, log: ReplayedWal): WalOpenPlan {
+  const { tail, torn, spareBytes, lastPart } = log;
+  const { size } = tail.file;
+  const end = alignUp(tail.content.end, SECTOR_BYTES);
+  const hasRoom = spareBytes > 0 || end + walBatchBytes(plan.first.records) <= size;
+  if (torn !== undefined || !hasRoom) return plan;
+
+  return {
+    ...plan,
+    tail: { ...plan.tail, reuse: { prepared: size, end, spareBytes } },
+    rewrite: { ...lastPart, fileBytes: size },
+  };
 }
 
 /** The empty snapshot at index 0 with the initial configuration, if the log still has it. */

@@ -33,6 +33,8 @@ export interface RaftStorageOptions {
    * managers, opening fails with `corrupt`, and this manager can rejoin and get the data from them.
    */
   readonly isOnly?: boolean;
+  /** The log then opens without a new file, if it can. */
+  readonly isDiskFull?: boolean;
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -60,10 +62,13 @@ export function openRaftStorage(
   const owner = { clusterId, raftId };
   const files = new WalDirectory({ disk, directory, owner, crc32: options.crc32 ?? crc32 });
   const optional = { ...(bootstrap && { bootstrap }), ...(isOnly && { isOnly }) };
-  recoverWal({ files, log, metrics, ...optional }, (result) => {
-    if (!result.ok) return done(result);
-    start(options, files, result.value, done);
-  });
+  recoverWal(
+    { files, log, metrics, isDiskFull: options.isDiskFull === true, ...optional },
+    (result) => {
+      if (!result.ok) return done(result);
+      start(options, files, result.value, done);
+    },
+  );
 }
 
 function start(

@@ -6,7 +6,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { RaftConfiguration } from "../raft/protocol.ts";
-import { planNewWal, planWalOpen, type WalOpenPlan } from "./open-plan.ts";
+import { planNewWal, planWalOpen, planWalReuse, type WalOpenPlan } from "./open-plan.ts";
 import { type ReplayedWal, WalReplay } from "./replay.ts";
 import { parseSegmentName, readWalSegment } from "./segment.ts";
 import { readSnapshotFile, type SnapshotFile, TEMPORARY_SUFFIX } from "./snapshot-file.ts";
@@ -18,6 +18,7 @@ export interface WalRecoveryOptions {
   readonly files: WalDirectory;
   readonly bootstrap?: RaftConfiguration;
   readonly isOnly?: boolean;
+  readonly isDiskFull?: boolean;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -141,7 +142,8 @@ class Recoverer {
   #open(log: ReplayedWal, { names, snapshot, previousSnapshot }: Reading): void {
     const opening = planWalOpen(log, snapshot?.meta);
     if (!opening.ok) return this.#done(opening);
-    this.#clean(names, { opening: opening.value, state: snapshot?.state, previousSnapshot });
+    const plan = this.#options.isDiskFull ? planWalReuse(opening.value, log) : opening.value;
+    this.#clean(names, { opening: plan, state: snapshot?.state, previousSnapshot });
   }
 
   #clean(names: readonly string[], recovery: WalRecovery): void {

@@ -38,11 +38,14 @@ export interface ReplayedWal {
   readonly lastPart: FilePart;
   /** Why the last batch was dropped, or undefined if no batch was dropped. */
   readonly torn: string | undefined;
+  /** The size of the blank segment after the tail, or 0 if there is none. */
+  readonly spareBytes: number;
 }
 
 /** What is kept of a segment after it was folded: neither its bytes nor its records. */
 interface SegmentSummary extends Omit<SegmentFile, "bytes"> {
   readonly lastBatch: number | undefined;
+  readonly size: number;
 }
 
 /** A segment with a header and at least its first batch. */
@@ -65,7 +68,8 @@ export class WalReplay {
   }
 
   /** Segments must be added in the order of their sequence. */
-  add({ bytes, ...file }: SegmentFile): void {
+  add({ bytes, ...found }: SegmentFile): void {
+    const file = { size: bytes.length, ...found };
     const { name, path, content } = file;
     const last = content.kind === "segment" ? content.batches.at(-1) : undefined;
     if (content.kind !== "segment" || last === undefined) {
@@ -91,7 +95,9 @@ export class WalReplay {
     if (chain.value === undefined) return ok(undefined);
     if (this.#foldFault !== undefined) return fail(this.#foldFault);
     const lastPart = must(this.#lastPart, "the last batch of the tail");
-    return ok({ ...chain.value, fold: this.#fold, lastPart });
+    const last = this.#files.at(-1);
+    const spareBytes = last?.content.kind === "blank" ? last.size : 0;
+    return ok({ ...chain.value, fold: this.#fold, lastPart, spareBytes });
   }
 }
 

@@ -12,6 +12,7 @@ import type { Clock } from "@skein/common/io/clock";
 import type { DiskError, DiskFile } from "@skein/common/io/disk";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
+import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
 import { WalBatchEncoder, walBatchBytes } from "./batch.ts";
 import { alignUp, FILE_HEADER_BYTES, SECTOR_BYTES } from "./layout.ts";
 import type { LogPosition, WalRecord } from "./record.ts";
@@ -20,10 +21,11 @@ import { PreallocatedWalSegment } from "./spare-segment.ts";
 import type { WalDirectory } from "./wal-directory.ts";
 
 /**
- * Client writes are rejected when there is no next log segment and the current one has less than
- * this left. Terms, votes and configurations must still fit.
+ * Most writes are rejected when there is no next log segment and the current one has less than
+ * this left. Terms, votes, configurations and the commands that free space must still fit, also
+ * after the largest entry.
  */
-const WAL_RESERVE_BYTES = 1024 * 1024;
+const WAL_RESERVE_BYTES = RAFT_ENTRY_BYTES_MAX + 1024 * 1024;
 
 export interface SegmentLogOptions {
   readonly files: WalDirectory;
@@ -51,6 +53,12 @@ export interface LatestWalSegment {
   readonly salt: number;
   /** Number of the first batch to write. */
   readonly nextBatch: number;
+  /** Present if the log continues in this segment. */
+  readonly reuse?: SegmentReuse;
+}
+
+interface SegmentReuse extends Pick<OpenSegment, "prepared" | "end"> {
+  readonly spareBytes: number;
 }
 
 /** Called with the sequence of the segment that holds the batch. */
@@ -92,7 +100,8 @@ export class SegmentLog {
   /** True if the disk had no space for the next segment and the current segment is nearly full. */
   get isShort(): boolean {
     const { prepared, end } = this.#segment ?? { prepared: 0, end: 0 };
-    const reserve = Math.min(WAL_RESERVE_BYTES, this.#options.segmentBytes / 8);
+    const { segmentBytes } = this.#options;
+    const reserve = segmentBytes > WAL_RESERVE_BYTES ? WAL_RESERVE_BYTES : segmentBytes / 8;
     return this.#spare.isOutOfSpace && !this.#spare.ready && prepared - end < reserve;
   }
 
@@ -102,6 +111,7 @@ export class SegmentLog {
 
   /** Starts a new segment with this batch. The segment is not zero-filled, to keep opening fast. */
   start(batch: WalBatch, done: Appended): void {
+    if (this.#tail.reuse !== undefined) return this.#reopen(this.#tail.reuse, batch, done);
     const { files } = this.#options;
     const sequence = this.#tail.sequence + 1;
     files.replace(formatWalSegmentName(sequence), "create-synced", (error, file) => {
@@ -133,6 +143,21 @@ export class SegmentLog {
     this.#spare.close(() => {
       if (this.#segment === undefined) done();
       else this.#segment.file.close(done);
+    });
+  }
+
+  #reopen({ prepared, end, spareBytes }: SegmentReuse, batch: WalBatch, done: Appended): void {
+    const { files, segmentBytes } = this.#options;
+    const { sequence, salt } = this.#tail;
+    files.open(formatWalSegmentName(sequence), "read-write-synced", (error, file) => {
+      if (error !== undefined) return done(error, sequence);
+      this.#segment = { file, sequence, salt, prepared, end, isBegun: false, isLeft: false };
+
+      if (spareBytes < segmentBytes) return this.append(batch, done);
+      this.#spare.adopt(sequence + 1, (failed) => {
+        if (failed === undefined) this.append(batch, done);
+        else done(failed, sequence);
+      });
     });
   }
 

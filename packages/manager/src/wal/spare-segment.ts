@@ -52,6 +52,14 @@ export class PreallocatedWalSegment {
     return this.#isOutOfSpace;
   }
 
+  /** Takes over the segment that an earlier process prepared. */
+  adopt(sequence: number, done: DiskCallback): void {
+    this.#options.files.open(formatWalSegmentName(sequence), "read-write-synced", (error, file) => {
+      if (error === undefined) this.#state = { kind: "ready", file };
+      done(error);
+    });
+  }
+
   /** Prepares the segment now, even if the last attempt failed recently. */
   retry(sequence: number): void {
     this.#callsUntilRetry = 0;

@@ -16,6 +16,8 @@ export interface FilePart {
   readonly name: string;
   readonly position: number;
   readonly bytes: Uint8Array;
+  /** The size that the file keeps. By default it ends with the part. */
+  readonly fileBytes?: number;
 }
 
 export class WalDirectory {
@@ -47,7 +49,11 @@ export class WalDirectory {
     this.#disk.list(this.#directory, done);
   }
 
-  open(name: string, mode: "read" | "read-write", done: DiskCallback<DiskFile>): void {
+  open(
+    name: string,
+    mode: "read" | "read-write" | "read-write-synced",
+    done: DiskCallback<DiskFile>,
+  ): void {
     this.#disk.open(this.path(name), mode, done);
   }
 
@@ -62,16 +68,16 @@ export class WalDirectory {
     });
   }
 
-  /** Writes the part again, truncates the file after the part, and syncs. */
+  /** Writes the part again, truncates the file, and syncs. */
   rewrite(part: FilePart, done: DiskCallback): void {
-    const { name, position, bytes } = part;
+    const { name, position, bytes, fileBytes = position + bytes.length } = part;
     this.open(name, "read-write", (error, file) => {
       if (error !== undefined) return done(error);
       const close = (failed: DiskError | undefined) =>
         file.close((unclosed) => done(failed ?? unclosed));
       file.write(position, bytes, (unwritten) => {
         if (unwritten !== undefined) return close(unwritten);
-        file.truncate(position + bytes.length, (uncut) => {
+        file.truncate(fileBytes, (uncut) => {
           if (uncut !== undefined) return close(uncut);
           file.sync(close);
         });

@@ -10,6 +10,7 @@ import {
 } from "@skein/common/model/image";
 import type { Decoded } from "@skein/common/schema";
 import { BlobStore } from "@skein/common/system/bundle/blob-store";
+import { withBallast } from "@skein/common/system/fs/ballast";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { decodeImageDocument, HOST_PLATFORM } from "@skein/common/system/image/documents";
 import { ImageError } from "@skein/common/system/image/image-error";
@@ -63,7 +64,9 @@ export class LocalImageStore implements ImageStore {
       change.action === "configure"
         ? { ...this.#state, registries: change.registries }
         : { ...this.#state, images: this.#imagesAfter(change) };
-    replaceFile(this.#path, JSON.stringify(state));
+    const save = () => replaceFile(this.#path, JSON.stringify(state));
+    if (change.action === "remove") withBallast(save);
+    else save();
     this.#state = state;
     await this.sweep();
   }

@@ -16,6 +16,7 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { restoreBallast } from "@skein/common/system/fs/ballast";
 import { makeRoom, measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { type MountReport } from "../api/unnamed-mounts.ts";
@@ -61,6 +62,7 @@ export class HostWatcher {
   #timer: NodeJS.Timeout | undefined;
   #disk: DiskLevel = "enough";
   #mounts: MountReport = {};
+  #hasBallast = false;
   #isClosed = false;
   #lastError = "";
 
@@ -148,6 +150,9 @@ export class HostWatcher {
     void makeRoom();
     this.#followSpace(cannotWrite);
     this.#followFaults();
+    // The ballast may have been used while the disk was short.
+    if (this.#disk === "full" || this.#disk === "reserve") this.#hasBallast = false;
+    else if (!this.#hasBallast) this.#hasBallast = await restoreBallast();
     if (this.#options.config.local) return;
     this.#followHostname();
     this.#save();

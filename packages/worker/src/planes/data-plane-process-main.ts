@@ -8,6 +8,7 @@ import { chmodSync, existsSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { decodeWith } from "@skein/common/schema";
+import { releaseBallast, useBallast } from "@skein/common/system/fs/ballast";
 import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 import { DataPlaneReportCache } from "../dataplane/replay-state.ts";
 import {
@@ -136,7 +137,13 @@ class DataPlaneProgram {
   #listen(): void {
     const { path, clear } = this.#socketPath;
     clear();
-    createServer((socket) => this.#connected(socket)).listen(path, () => chmodSync(path, 0o600));
+    useBallast(dirname(this.#argument.identityDirectory));
+    const server = createServer((socket) => this.#connected(socket));
+    server.on("error", (error) => {
+      releaseBallast(error);
+      server.listen(path);
+    });
+    server.listen(path, () => chmodSync(path, 0o600));
   }
 
   #connected(socket: Socket): void {

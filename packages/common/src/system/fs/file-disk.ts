@@ -19,6 +19,7 @@ const FLAGS = {
   create: O_RDWR | O_CREAT | O_EXCL,
   "create-synced": O_RDWR | O_CREAT | O_EXCL | (SYNCED ? O_DSYNC : 0),
   "read-write": O_RDWR,
+  "read-write-synced": O_RDWR | (SYNCED ? O_DSYNC : 0),
 } as const;
 /** Only the owner may read the state, because it holds keys and secrets. */
 const FILE_MODE = 0o600;
@@ -40,7 +41,7 @@ class FileDisk implements Disk {
     this.#within([name], done, ([full = ""]) =>
       fs.open(full, FLAGS[mode], FILE_MODE, (error, descriptor) => {
         if (error) failDiskCall(done, diskError(error));
-        else done(undefined, new OpenFile(descriptor, full, mode === "create-synced"));
+        else done(undefined, new OpenFile(descriptor, full, mode.endsWith("-synced")));
       }),
     );
   }

@@ -24,6 +24,7 @@ import { fail, ok, type Result } from "../../result.ts";
 import { count, decodeWith, shortText } from "../../schema.ts";
 import { readProcOrEmpty } from "../process/proc-file.ts";
 import { readProcessStartTime } from "../process/process-stat.ts";
+import { withBallast } from "./ballast.ts";
 import { isDiskFullError } from "./no-space.ts";
 
 export interface DirectoryLock {
@@ -76,7 +77,7 @@ function writeHolder(path: string, holder: Holder): void {
   } catch (error) {
     if (!isDiskFullError(error)) throw error;
     rmSync(path, { force: true });
-    symlinkSync(`${holder.pid} ${holder.startTime} ${holder.bootId}`, path);
+    withBallast(() => symlinkSync(`${holder.pid} ${holder.startTime} ${holder.bootId}`, path));
   }
 }
 

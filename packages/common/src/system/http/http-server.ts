@@ -8,6 +8,7 @@ import type { Duplex, Readable } from "node:stream";
 import { errorMessage } from "../../error-message.ts";
 import { API_BACKLOG_MAX, API_CONNECTIONS_MAX, EXEC_BODY_BYTES_MAX } from "../../limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { releaseBallast } from "../fs/ballast.ts";
 
 /** Longest path of a unix socket on Linux, without its final zero. */
 const SOCKET_PATH_BYTES_MAX = 107;
@@ -221,12 +222,15 @@ function temporaryPath(path: string): string {
 }
 
 function listen(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
+  return new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     server.listen({ path, backlog: API_BACKLOG_MAX }, () => {
       server.removeListener("error", reject);
       resolve();
     });
+  }).catch((error: unknown) => {
+    releaseBallast(error);
+    return listen(server, path);
   });
 }
 

@@ -5,6 +5,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { findShortage } from "@skein/common/disk-policy";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -12,6 +13,7 @@ import type { Random } from "@skein/common/io/random";
 import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { syncDirectory } from "@skein/common/system/fs/replace-file";
 import { forceNewCluster } from "../../raft/force-new-cluster.ts";
@@ -139,6 +141,7 @@ function openLog(
     clusterId: config.clusterId,
     raftId,
     isOnly: others.length === 0,
+    isDiskFull: findShortage(measureDiskSpace(join(stateDir, "manager")), {}) !== undefined,
     random,
     log,
     metrics,

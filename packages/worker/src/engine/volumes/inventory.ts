@@ -50,6 +50,8 @@ export class VolumeInventory implements VolumeDisk {
   readonly #root: string;
   readonly #removals: string;
   readonly #removedSinceScan = new Set<string>();
+  /** The removals that a full disk had no room for. The leader must learn of them too. */
+  readonly #unrecorded = new Set<string>();
   #listener: (() => void) | undefined;
 
   constructor(root: string) {
@@ -114,6 +116,7 @@ export class VolumeInventory implements VolumeDisk {
       for (const directory of [this.#removals, this.#root]) syncDirectory(directory);
       return true;
     });
+    if (isRecorded !== true) this.#unrecorded.add(name);
     this.changed();
     return isRecorded === true;
   }
@@ -121,6 +124,7 @@ export class VolumeInventory implements VolumeDisk {
   confirmRemovals(names: readonly string[]): void {
     const stored = names.filter((name) => !this.#removedSinceScan.has(name));
     if (stored.length === 0) return;
+    for (const name of stored) this.#unrecorded.delete(name);
     attempt(() => {
       for (const name of stored) fs.rmSync(join(this.#removals, name), { force: true });
       syncDirectory(this.#removals);
@@ -129,7 +133,8 @@ export class VolumeInventory implements VolumeDisk {
 
   async #scan(): Promise<VolumeReport> {
     this.#removedSinceScan.clear();
-    const removed = (await listNames(this.#removals)).slice(0, NODE_VOLUMES_MAX);
+    const recorded = await listNames(this.#removals);
+    const removed = [...new Set([...recorded, ...this.#unrecorded])].slice(0, NODE_VOLUMES_MAX);
     const found: FoundVolume[] = [];
     // A replaced volume comes first: if it were left out, it would count as removed.
     for (const name of new Set([...removed, ...(await listNames(this.#root))])) {

@@ -12,6 +12,7 @@ import { existsSync, promises as fs, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import { validateVolumeName } from "@skein/common/model/volume-name";
+import { withBallast } from "@skein/common/system/fs/ballast";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { IDENTITY, RETIRED, readIdentity } from "../../engine/volumes/inventory.ts";
 import { checkUnpackedVolume } from "../../engine/volumes/store.ts";
@@ -117,7 +118,7 @@ export async function discardCopies(
 
 function moveAway(from: string, to: string): void {
   try {
-    renameSync(from, to);
+    withBallast(() => renameSync(from, to));
   } catch (cause) {
     if (Reflect.get(Object(cause), "code") !== "EBUSY") throw cause;
     throw new Error(`a disk is mounted at ${from}; unmount it first`, { cause });

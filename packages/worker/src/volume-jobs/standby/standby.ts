@@ -10,11 +10,12 @@
  *       after that is synced. So applying the queue again repairs any crash.
  *   B5. `data` does not change while it is read.
  */
-import { existsSync, promises as fs } from "node:fs";
+import { existsSync, promises as fs, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Snapshot } from "@skein/common/model/volume-set";
 import { decodeJson } from "@skein/common/schema";
+import { withBallast } from "@skein/common/system/fs/ballast";
 import { requireRoom } from "@skein/common/system/fs/disk-space";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
@@ -182,7 +183,7 @@ export class Standby {
     this.state = EMPTY_STANDBY;
     if (!existsSync(this.directory)) return;
     await withTemporaryPath(this.deps.root, async (path) => {
-      await fs.rename(this.directory, path);
+      withBallast(() => renameSync(this.directory, path));
       await syncPath(dirname(this.directory));
     });
   }
