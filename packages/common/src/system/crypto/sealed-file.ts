@@ -16,10 +16,10 @@ import {
   createHash,
   createHmac,
   randomBytes,
-  scrypt,
   timingSafeEqual,
 } from "node:crypto";
 import { fail, ok, type Result } from "../../result.ts";
+import { runScrypt } from "./scrypt.ts";
 
 /** Size of one chunk of an encrypted file. One chunk and its tag are held in memory at a time. */
 export const SEALED_FILE_CHUNK_BYTES = 64 * 1024;
@@ -224,17 +224,16 @@ function computeMac(macKey: Uint8Array, header: Buffer): Buffer {
   return createHmac("sha256", macKey).update(header.subarray(0, AT.sum)).digest();
 }
 
-function deriveKeys(header: Buffer, passphrase: string): Promise<{ macKey: Buffer; key: Buffer }> {
+async function deriveKeys(
+  header: Buffer,
+  passphrase: string,
+): Promise<{ macKey: Buffer; key: Buffer }> {
   const salt = header.subarray(AT.salt, AT.salt + SALT_BYTES);
   const N = 2 ** (header[AT.logN] ?? 0);
   // Twice what scrypt needs, because Node.js adds some overhead when it checks the limit.
   const options = { N, r: R, p: P, maxmem: 256 * N * R };
-  return new Promise((resolve, reject) => {
-    scrypt(passphrase.normalize("NFC"), salt, 2 * KEY_BYTES, options, (error, derived) => {
-      if (error !== null) return reject(error);
-      resolve({ macKey: derived.subarray(0, KEY_BYTES), key: derived.subarray(KEY_BYTES) });
-    });
-  });
+  const derived = await runScrypt(passphrase.normalize("NFC"), salt, 2 * KEY_BYTES, options);
+  return { macKey: derived.subarray(0, KEY_BYTES), key: derived.subarray(KEY_BYTES) };
 }
 
 function failWith(code: SealedFileError["code"], reason: string) {

@@ -48,6 +48,10 @@ export function yieldToTasks(stateDir: string): void {
   groupFile = join(stateDir, "background-cgroup");
 }
 
+export function isOnNode(): boolean {
+  return groupFile !== "";
+}
+
 /** `directory` is the tasks' parent in the hierarchy of the `cpu` controller. */
 export function saveTasksCgroup(directory = NO_GROUP): void {
   try {
@@ -94,7 +98,7 @@ export function startBackground(
   // children, and entering a user namespace clears it. W3, then W1
   const script = `(/bin/sh -c 'read end; kill -9 0' <&${stdio.length} &)
 { echo 1000 >/proc/self/oom_score_adj
-${options.isUrgent || groupFile === "" ? "" : lower}
+${options.isUrgent || !isOnNode() ? "" : lower}
 } 2>/dev/null
 exec "$@" ${stdio.length}<&-`;
   const child = spawn("/bin/sh", ["-c", script, readGroup(), program, ...args], {
@@ -109,7 +113,7 @@ exec "$@" ${stdio.length}<&-`;
 
 /** Moves running work to this process's CPU group, or back. The work must not fork meanwhile. */
 export async function setUrgent(child: ChildProcess, isUrgent: boolean): Promise<void> {
-  if (groupFile === "" || (child.exitCode ?? child.signalCode) !== null) return;
+  if (!isOnNode() || (child.exitCode ?? child.signalCode) !== null) return;
   const own = findCgroupDirectory("cpu") ?? findCgroupDirectory("") ?? NO_GROUP;
   const script = `${rankSession("$1", isUrgent)}
 for pid in $(grep -lw "^NSsid:.$1" /proc/[0-9]*/status | cut -d/ -f3); do
