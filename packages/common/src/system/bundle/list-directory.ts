@@ -3,13 +3,14 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
 import ignore, { type Ignore } from "ignore";
-import { type BundleEntry, checkBundleEntries } from "../../bundle/archive-rules.ts";
-import { BUNDLE_ENTRIES_MAX } from "../../bundle/limits.ts";
+import { BundleArchiveValidator, type BundleEntry } from "../../bundle/archive-rules.ts";
 import { decodeText } from "../../decode-text.ts";
 import { fail, ok } from "../../result.ts";
-import { decodeFileName, encodeFileName, readLinkTarget } from "../fs/file-names.ts";
+import { encodeFileName, readFileNames, readLinkTarget } from "../fs/file-names.ts";
 
 export const BUNDLE_IGNORE_FILE = ".skeinignore";
+/** Files that are examined at once. Every other use of the disk waits behind them. */
+const STAT_BATCH = 64;
 
 /**
  * Skips sockets, pipes and devices. `stamp` changes whenever an entry does. The error completes
@@ -18,31 +19,45 @@ export const BUNDLE_IGNORE_FILE = ".skeinignore";
 export async function listBundleDirectory(root: string) {
   const entries: BundleEntry[] = [];
   const stamp = createHash("sha256");
-  const locate = (path: string) => encodeFileName(join(root, path));
+  const rules = new BundleArchiveValidator();
+  let invalid: string | undefined;
+  const add = (entry: BundleEntry): void => {
+    entries.push(entry);
+    invalid = rules.add(entry);
+  };
+
   // Depth first, with names sorted by code unit, which is the archive order.
   const walk = async (directory: string): Promise<void> => {
-    const names = (await fs.promises.readdir(locate(directory), "buffer")).map(decodeFileName);
-    const found = names.sort().map(async (name) => {
-      const path = join(directory, name);
-      return { path, stat: await fs.promises.lstat(locate(path), { bigint: true }) };
-    });
-    for (const { path, stat } of await Promise.all(found)) {
-      if (entries.length > BUNDLE_ENTRIES_MAX) return;
+    for await (const { path, stat } of statChildren(root, directory)) {
+      if (invalid !== undefined) return;
       stamp.update(`${path}\0${stat.mode} ${stat.size} ${stat.ctimeNs} ${stat.ino}\0`);
       if (stat.isDirectory()) {
-        entries.push({ kind: "directory", path });
+        add({ kind: "directory", path });
         await walk(path);
       } else if (stat.isFile()) {
         const isExecutable = (Number(stat.mode) & 0o100) !== 0;
-        entries.push({ kind: "file", path, bytes: Number(stat.size), isExecutable });
+        add({ kind: "file", path, bytes: Number(stat.size), isExecutable });
       } else if (stat.isSymbolicLink()) {
-        entries.push({ kind: "link", path, target: readLinkTarget(join(root, path)) });
+        add({ kind: "link", path, target: readLinkTarget(join(root, path)) });
       }
     }
   };
   await walk("");
-  const invalid = checkBundleEntries(entries);
+
+  invalid ??= rules.end();
   return invalid ? fail(`${root}: ${invalid}`) : ok({ entries, stamp: stamp.digest("hex") });
+}
+
+async function* statChildren(root: string, directory: string) {
+  const locate = (path: string) => encodeFileName(join(root, path));
+  const names = await readFileNames(join(root, directory));
+  for (let at = 0; at < names.length; at += STAT_BATCH) {
+    const batch = names.slice(at, at + STAT_BATCH).map(async (name) => {
+      const path = join(directory, name);
+      return { path, stat: await fs.promises.lstat(locate(path), { bigint: true }) };
+    });
+    yield* await Promise.all(batch);
+  }
 }
 
 /**

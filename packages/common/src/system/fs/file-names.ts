@@ -3,7 +3,7 @@
  * Python (PEP 383). Such a string must be encoded again before it is passed to `node:fs`.
  */
 import { isUtf8 } from "node:buffer";
-import { readdirSync, readlinkSync } from "node:fs";
+import { promises as fs, readdirSync, readlinkSync } from "node:fs";
 
 const ESCAPE_BASE = 0xdc00;
 /** With the flag `u`, this does not match half of a surrogate pair. */
@@ -35,6 +35,13 @@ export function encodeFileName(name: string): string | Buffer {
 /** Sorted. */
 export function listFileNames(directory: string): readonly string[] {
   return readdirSync(encodeFileName(directory), "buffer").map(decodeFileName).sort();
+}
+
+/** Like `listFileNames`. A buffer for each name would take several times the time and memory. */
+export async function readFileNames(directory: string): Promise<readonly string[]> {
+  const names = await fs.readdir(encodeFileName(directory), "latin1");
+  const decode = (name: string): string => decodeFileName(Buffer.from(name, "latin1"));
+  return names.map((name) => (/[\x80-\xff]/.test(name) ? decode(name) : name)).sort();
 }
 
 export function readLinkTarget(path: string): string {

@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { posix } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { promisify } from "node:util";
 import { type Pack, tar } from "@skein/common/system/fs/tar";
 import {
@@ -47,7 +48,8 @@ async function addTree(
     await addEmpty(pack, { ...header, type: "symlink", linkname });
   } else if (stats.isDirectory()) {
     await addEmpty(pack, { ...header, name: `${name}/`, type: "directory" });
-    for (const child of inDirectory(files, path, (fd) => fs.readdirSync(`/proc/self/fd/${fd}`))) {
+    const children = inDirectory(files, path, (fd) => fs.opendirSync(`/proc/self/fd/${fd}`));
+    for await (const { name: child } of children) {
       await addTree(files, posix.join(path, child), `${name}/${child}`, pack);
     }
   } else if (stats.isFile() && size === 0) {
@@ -76,6 +78,8 @@ export async function extractContainerFiles(
   const extract = tar.extract();
   archive.on("error", (error) => extract.destroy(error)).pipe(extract);
   for await (const entry of extract) {
+    // Entries without content never wait, and would delay heartbeats.
+    await yieldToLoop();
     const { header } = entry;
     const path = resolveEntryPath(files, directory, header.name);
     makeDirectories(files, posix.dirname(path));
