@@ -15,6 +15,11 @@ export interface AllowedSkip {
 
 const ALWAYS: readonly AllowedSkip[] = [
   {
+    file: "test/integration/remove-tree.test.ts",
+    title: "needs a loop device",
+    reason: "a container may have no loop devices",
+  },
+  {
     file: "test/failures/standby-faults.test.ts",
     title: "needs a loop device",
     reason: "a container may have no loop devices",

@@ -15,7 +15,7 @@ import { fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { BlobStore } from "@skein/common/system/bundle/blob-store";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { systemClock } from "@skein/common/system/system-clock";
 import type { RootCa } from "@skein/common/system/tls/certificates";

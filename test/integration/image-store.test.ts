@@ -12,7 +12,7 @@ import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
 import { IMAGE_MEDIA_TYPES } from "@skein/common/image/manifest";
 import { silentLog } from "@skein/common/io/log";
 import { NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { imageDigestReply } from "@skein/common/system/image/distribution";
 import { HOST_PLATFORM } from "@skein/common/system/image/documents";
 import { requireImage } from "@skein/common/system/image/image-store";

@@ -5,7 +5,7 @@ import { createReadStream, existsSync, promises as fs, mkdirSync, readdirSync } 
 import os from "node:os";
 import { join } from "node:path";
 import { containerId } from "@skein/common/api/container";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { requireImage } from "@skein/common/system/image/image-store";
 import { loadImages } from "@skein/common/system/image/load";
 import { findHostTool } from "@skein/common/system/process/host-tool";

@@ -11,7 +11,7 @@ import { dirname, join } from "node:path";
 import { locateRepository } from "@skein/common/model/offsite";
 import { parseDestination } from "@skein/common/model/offsite-destination";
 import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-job";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { killProcess } from "@skein/common/system/process/kill";
 import { removeResticSessions } from "@skein/common/system/restic/leftovers";

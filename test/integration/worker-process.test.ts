@@ -9,10 +9,8 @@ import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { Link } from "@skein/common/io/network";
 import type { TaskStatus } from "@skein/common/model/task";
-import {
-  removeTreeSync,
-  resolveBundleDirectory,
-} from "@skein/common/system/bundle/cache-directory";
+import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -207,7 +205,7 @@ class Bench {
     this.network?.close("the test is over");
     const left = this.processes();
     for (const pid of left) killProcess(pid, "SIGKILL");
-    removeTreeSync(resolveBundleDirectory(this.directory, this.node));
+    await removeTree(resolveBundleDirectory(this.directory, this.node));
     rmSync(this.directory, { recursive: true });
     removeTaskSecrets(this.node, { isEnd: true });
     return left;

@@ -22,6 +22,7 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey, isNodeLocked } from "@skein/common/system/crypto/autolock";
 import { useBallast } from "@skein/common/system/fs/ballast";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
+import { resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import { linkDockerSocket } from "@skein/common/system/install/docker-socket";
 import { yieldToTasks } from "@skein/common/system/process/background";
 import { hasSystemd, isSystemdShuttingDown } from "@skein/common/system/process/systemd";
@@ -87,6 +88,7 @@ async function main(): Promise<void> {
   const startLog = createJsonLog({ node: name, role: "worker", level: "info" });
   restrictPrivateDirectories(stateDir, startLog);
   yieldToTasks(stateDir);
+  for (const name of [".", "build"]) void resumeRemovals(join(stateDir, name), startLog);
   void removeResticSessions(join(stateDir, "restic"), startLog);
   // A manager removes its own when it starts, but a locked one does not start.
   if (findLockHolder(join(stateDir, "manager")) === undefined)
@@ -112,7 +114,7 @@ async function main(): Promise<void> {
           : () => pending?.respond(explainRefusal(stateDir));
     } catch (error) {
       if (pending === undefined) throw error;
-      if (pending.isNew) removeClusterState(readWorkerOptions(stateDir));
+      if (pending.isNew) void removeClusterState(readWorkerOptions(stateDir));
       const reason = errorMessage(error);
       pending.respond(reason);
       // Exit instead of closing the sockets of a half-started node one by one.
@@ -195,8 +197,8 @@ async function leaveCluster(): Promise<void> {
   const { anonymousCopies, engine } = node.runtime;
   for (const { taskId } of node.worker.tasks())
     await anonymousCopies.retire(engine.directory(taskId));
+  await removeClusterState(readWorkerOptions(stateDir));
   running = undefined;
-  removeClusterState(readWorkerOptions(stateDir));
   await new Promise<void>((resolve) => onLeft(resolve));
   deferredShutdown?.();
   // The pending request is answered on the old server's connection.

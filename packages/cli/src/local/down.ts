@@ -62,7 +62,7 @@ export async function stopLocalCluster(
   await killProcessTrees(trees);
   await stopDashboard(stateDir);
   lock?.release();
-  const left = purged ? purgeStateDirectory(stateDir, sockets) : [];
+  const left = purged ? await purgeStateDirectory(stateDir, sockets) : [];
   const name = file.ok ? file.value.name : "";
   return ok({ name, wasUp: !lock || stopped > 0, purged, left });
 }

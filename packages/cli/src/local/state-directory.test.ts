@@ -156,17 +156,20 @@ describe("what a state directory holds", () => {
     expect(findError()).to.match(/manager-2 belongs to another cluster \(c2, not c1\)/);
   });
 
-  it("is purged of the cluster's files only", () => {
+  it("is purged of the cluster's files only", async () => {
     makeCluster(true);
     writeFileSync(join(stateDir, "mine.txt"), "");
     mkdirSync(join(stateDir, "worker-shoes"));
-    expect(purgeStateDirectory(stateDir, stateDir)).to.have.members(["mine.txt", "worker-shoes"]);
+    expect(await purgeStateDirectory(stateDir, stateDir)).to.have.members([
+      "mine.txt",
+      "worker-shoes",
+    ]);
     expect(readdirSync(stateDir)).to.have.members(["mine.txt", "worker-shoes"]);
   });
 
-  it("is gone when nothing else was there", () => {
+  it("is gone when nothing else was there", async () => {
     makeCluster(true);
-    expect(purgeStateDirectory(stateDir, stateDir)).to.deep.equal([]);
+    expect(await purgeStateDirectory(stateDir, stateDir)).to.deep.equal([]);
     expect(existsSync(stateDir)).to.equal(false);
   });
 });

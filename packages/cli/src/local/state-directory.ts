@@ -8,10 +8,8 @@ import { dirname, join } from "node:path";
 import type { PlaneChoice } from "@skein/common/model/cluster";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
-import {
-  removeTreeSync,
-  resolveBundleDirectory,
-} from "@skein/common/system/bundle/cache-directory";
+import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
+import { removeTree, resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import {
   buildClusterFile,
   type ClusterFile,
@@ -242,17 +240,22 @@ export function listStoredVolumes(
 }
 
 /** Deletes what is ours and nothing else; returns what was left. */
-export function purgeStateDirectory(stateDir: string, sockets: string): readonly string[] {
+export async function purgeStateDirectory(
+  stateDir: string,
+  sockets: string,
+): Promise<readonly string[]> {
   for (const name of entries(stateDir).filter((entry) => NODE_DIRECTORY.test(entry))) {
     const config = readNodeConfig(stateDir, name);
     const directory = getNodeDirectory(stateDir, name);
-    // Containers leave files that even their owner may not open.
-    if (config.ok) removeTreeSync(resolveBundleDirectory(directory, config.value.nodeId));
-    removeTreeSync(directory);
+    if (config.ok) {
+      const cache = resolveBundleDirectory(directory, config.value.nodeId);
+      await Promise.allSettled([resumeRemovals(dirname(cache)), removeTree(cache)]);
+    }
+    await removeTree(directory);
   }
+  await resumeRemovals(stateDir);
   for (const name of entries(stateDir)) {
-    if (CLUSTER_FILES.test(name) || NODE_DIRECTORY.test(name))
-      rmSync(join(stateDir, name), options);
+    if (CLUSTER_FILES.test(name)) rmSync(join(stateDir, name), options);
   }
   if (sockets !== stateDir) rmSync(sockets, options);
   const left = entries(stateDir);

@@ -20,6 +20,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import { isTerminal } from "@skein/common/model/task-state";
 import { validateVolumeName } from "@skein/common/model/volume-name";
+import { findMountPoint } from "@skein/common/system/fs/remove-tree";
 import {
   ApiException,
   beginStream,
@@ -183,6 +184,7 @@ export async function pruneVolumes(deps: ContainerDeps, request: RouteRequest): 
     const [unused] = await selectUnused(deps, [volume], "prune volumes");
     if (unused === undefined || listVolumeUsers(deps, volume.name).length > 0) continue;
     if (deps.volumes.access.checkChange(volume.name) !== undefined) continue;
+    if (findMountPoint(join(volume.path, "..")) !== undefined) continue;
     if (!hasQueryFlag(request, "dry-run")) await deps.volumes.remove(volume.name);
     names.push(volume.name);
     bytes += size;

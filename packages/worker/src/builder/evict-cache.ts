@@ -1,7 +1,9 @@
 /** Evicts entries of the build cache, also while builds run. step-cache.ts describes its layout. */
+
+import { randomUUID } from "node:crypto";
 import { promises as fs, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree, TRASH_PREFIX } from "@skein/common/system/fs/remove-tree";
 
 /**
  * Deletes the least recently used entries while `isNeeded`, and returns their number. It keeps
@@ -12,10 +14,9 @@ export async function evictBuildCache(
   keepSince: () => number,
   isNeeded: () => boolean,
 ): Promise<number> {
-  const aside = join(root, "evicted");
+  const aside = join(root, `${TRASH_PREFIX}${randomUUID()}`);
   const isIdle = (path: string): boolean =>
     (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.NaN) < keepSince();
-  await removeTree(aside);
 
   let count = 0;
   for (const path of await listOldestFirst(root)) {

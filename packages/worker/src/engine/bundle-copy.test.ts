@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { taskId } from "@skein/common/ids";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { expect } from "chai";
 import { createBundleCopy, findBundleCopy } from "./bundle-copy.ts";
 import { TaskFiles } from "./task-files.ts";

@@ -5,8 +5,8 @@
 import { constants, promises as fs, readlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
-import { removeTree } from "@skein/common/system/bundle/unpack";
-import { decodeFileName, encodeFileName } from "@skein/common/system/fs/file-names";
+import { encodeFileName, readFileNames } from "@skein/common/system/fs/file-names";
+import { discardTree } from "@skein/common/system/fs/remove-tree";
 import type { FileOwner } from "./mounts/secrets.ts";
 
 /** A copy's name is its bundle's, this, and its task's id. */
@@ -29,7 +29,7 @@ export async function createBundleCopy(
   { uid, gid }: FileOwner,
 ): Promise<string> {
   const copy = `${bundle}${BUNDLE_COPY_INFIX}${basename(taskDirectory)}`;
-  await removeTree(copy);
+  await discardTree(copy);
   await fs.rm(join(taskDirectory, LINK), { force: true });
   await fs.symlink(copy, join(taskDirectory, LINK));
 
@@ -44,8 +44,7 @@ export async function createBundleCopy(
       await fs.chmod(to, stats.mode | constants.S_IWUSR);
     } else {
       await fs.mkdir(to, 0o700);
-      for (const name of await fs.readdir(from, "buffer"))
-        await copyEntry(join(path, decodeFileName(name)));
+      for (const name of await readFileNames(join(bundle, path))) await copyEntry(join(path, name));
     }
     // The top directory comes last, so no process of that user can redirect a write of root's.
     await fs.lchown(to, uid, gid);

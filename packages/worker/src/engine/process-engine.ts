@@ -20,6 +20,7 @@ import type { Log } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { SignalName } from "@skein/common/model/signals";
 import { fail, ok, type Result } from "@skein/common/result";
+import { resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { StallReporter } from "../watchdog/stall-reports.ts";
@@ -131,6 +132,7 @@ export class ProcessEngine implements TaskEngine {
   adopt(done: (found: readonly AdoptedTask[]) => void, retained?: ReadonlySet<TaskId>): void {
     this.#background("adopt", undefined, async () => {
       await this.#deps.files.createRoot();
+      void resumeRemovals(this.#deps.files.root, this.#log);
       const tasks = await this.#deps.files.list();
       this.#isBootRecorded = (await this.#deps.files.readBoot()) === this.#bootId;
       const found = await Promise.all(tasks.map((taskId) => this.#adoptOne(taskId, retained)));

@@ -27,7 +27,7 @@ import { type TaskId, taskId } from "@skein/common/ids";
 import { tryParseJson } from "@skein/common/json";
 import { healthCheckSchema } from "@skein/common/model/service";
 import { count, type Decoded, decodeWith, shortText, strings } from "@skein/common/schema";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { discardTree, removeTree } from "@skein/common/system/fs/remove-tree";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import * as v from "valibot";
 import { findBundleCopy } from "./bundle-copy.ts";
@@ -185,18 +185,14 @@ export class TaskFiles {
   /** With `keepsMounts`, its anonymous volumes stay. */
   async remove(task: TaskId, keepsMounts = false): Promise<void> {
     const home = await fs.readlink(join(this.directory(task), "home")).catch(() => undefined);
-    if (home !== undefined) await fs.rm(home, { recursive: true, force: true });
+    if (home !== undefined) await discardTree(home);
     const copy = findBundleCopy(this.directory(task));
-    if (copy !== undefined) await removeTree(copy);
-    // A container may have changed the modes and owners of its files and volumes.
+    if (copy !== undefined) await discardTree(copy);
+
     const directory = this.directory(task);
-    await removeTree(join(directory, CONTAINER_DIRECTORY));
-    if (keepsMounts) {
-      for (const name of ["stdout", "stderr"]) await fs.rm(join(directory, name), { force: true });
-      return;
-    }
-    await removeTree(join(directory, "mounts"));
-    await fs.rm(directory, { recursive: true, force: true });
+    if (!keepsMounts) return removeTree(directory);
+    for (const name of ["stdout", "stderr", CONTAINER_DIRECTORY])
+      await removeTree(join(directory, name));
   }
 }
 

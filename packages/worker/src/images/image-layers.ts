@@ -12,14 +12,14 @@
  *       with notes has its patch (layer-patch.ts), which is empty if nothing needs correcting.
  */
 import { createHash } from "node:crypto";
-import { existsSync, promises as fs, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, promises as fs, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { WritePriority } from "@skein/common/disk-policy";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
-import { removeTree } from "@skein/common/system/bundle/unpack";
 import { requireRoom } from "@skein/common/system/fs/disk-space";
+import { removeTree, setAside } from "@skein/common/system/fs/remove-tree";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import {
@@ -178,9 +178,8 @@ export class ImageLayerCache {
       const path = join(this.#directory, LAYERS, name);
       const isComplete = !name.includes(".") || name.endsWith(NOTES);
       if (!isComplete && this.#fetches.size > 0) continue;
-      const aside = isComplete ? `${path}.unneeded-${this.#clock.now()}` : path;
-      renameSync(path, aside); // L1
-      unused.push(aside);
+      const aside = setAside(path);
+      if (aside !== path || !isComplete) unused.push(aside); // L1
     }
     return unused;
   }

@@ -14,7 +14,7 @@ import {
 } from "@skein/common/image/config";
 import { capabilityName } from "@skein/common/model/privileges";
 import { fail, ok, type Result } from "@skein/common/result";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { discardTree } from "@skein/common/system/fs/remove-tree";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand, hasSubordinateIds } from "@skein/common/system/process/id-map";
 import {
@@ -110,7 +110,7 @@ export async function prepareContainer(
 async function clearLastRun(container: string): Promise<void> {
   for (const name of await fs.readdir(container).catch(() => [])) {
     // Under an earlier release, the container may have created a device node.
-    await (name === "upper" ? removeDeviceNodes : removeTree)(join(container, name));
+    await (name === "upper" ? removeDeviceNodes : discardTree)(join(container, name));
   }
 }
 

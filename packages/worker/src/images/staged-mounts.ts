@@ -5,7 +5,7 @@
  */
 import { promises as fs } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { containsPath, type PlannedMount } from "../engine/mounts/mount-plan.ts";
 import { buildSubpathCommand, SUBPATH_FUNCTION } from "../engine/mounts/subpath-script.ts";
 import { shellQuote } from "../engine/shell-quote.ts";

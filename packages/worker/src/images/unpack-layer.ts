@@ -7,9 +7,10 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { WritePriority } from "@skein/common/disk-policy";
+import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
-import { removeTree } from "@skein/common/system/bundle/unpack";
 import { requireRoom } from "@skein/common/system/fs/disk-space";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { tar } from "@skein/common/system/fs/tar";
 import { TAR_BLOCK_BYTES } from "@skein/common/system/fs/tar-entry";
 import {
@@ -178,6 +179,7 @@ async function convertWhiteouts(directory: string) {
   const deleted = [...hidden].filter((target) => !stats.has(target));
   for (const path of deleted) {
     pack.entry({ name: relative(directory, path), type: "character-device", mode: 0, ...ROOT });
+    await yieldToLoop();
   }
   // Directories come last, with their own modes, and once: tar keeps the last entry's attributes.
   for (const [path, own] of stats) {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { EVICTION_ORDER } from "@skein/common/disk-policy";
 import { silentLog } from "@skein/common/io/log";
 import type { EvictionSource } from "@skein/common/system/fs/disk-space";
+import { discardTree, removeTree } from "@skein/common/system/fs/remove-tree";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import type { AgentTask } from "../agent/task.ts";
@@ -41,6 +42,20 @@ describe("eviction", () => {
     expect(node.held).to.deep.equal([0, -1, 400, 500, 500]);
     await evict({ diskBytes, bytes: 600 * MIB });
     expect(node.held).to.deep.equal([0, -1, 0, 450, 500]);
+  });
+
+  it("waits for the space of a tree that is being deleted", async () => {
+    const root = fs.mkdtempSync(join(tmpdir(), "skein-evict-"));
+    for (let at = 0; at < 300; at += 1) fs.mkdirSync(`${root}/tree/${at}`, { recursive: true });
+    const { node, evict } = createNode(0, [0, 0, 0, 0, 500]);
+    Object.defineProperty(node, "free", {
+      get: () => (fs.readdirSync(root)[0] ? 0 : 1000),
+      set: () => undefined,
+    });
+    await discardTree(`${root}/tree`);
+    await evict();
+    await removeTree(root);
+    expect(node.held).to.deep.equal([0, 0, 0, 0, 500]);
   });
 
   it("leaves an empty source alone for a while, but not if data is at stake", async () => {

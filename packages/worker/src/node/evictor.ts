@@ -11,9 +11,13 @@ import {
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import { type EvictionSource, measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { isRemovingTrees } from "@skein/common/system/fs/remove-tree";
+import { pollUntil } from "@skein/common/system/poll";
 
 /** A source that had too little is left alone this long, unless a write waits for room. */
 const EXHAUSTED_PAUSE_MS = 10_000;
+/** How long each source waits for the trees that are being deleted. */
+const TRASH_WAIT = { timeoutMs: 5000, intervalMs: 100 };
 
 export interface EvictorDeps {
   readonly sources: readonly EvictionSource[];
@@ -59,7 +63,10 @@ export class Evictor {
       const space = measure(source.directory);
       return space && findEvictionNeed(kind, space, request);
     };
+    // Trash goes first, and no user's data goes while there is any.
+    await pollUntil(() => !isRemovingTrees() || findNeed() === undefined, TRASH_WAIT);
     if (findNeed() === undefined) return;
+    if (source.kind === "anonymous-copies" && isRemovingTrees()) return;
 
     // While the last kind is at stake, all others give what they have gained since.
     const isPressing = request !== undefined || findNeed("anonymous-copies") !== undefined;

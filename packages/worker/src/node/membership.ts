@@ -20,14 +20,12 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { listCertifiedAddresses } from "@skein/common/model/node-config";
 import { PUBLISH_ALL } from "@skein/common/model/publish-addresses";
 import { fail, ok, type Result } from "@skein/common/result";
-import {
-  removeTreeSync,
-  resolveBundleDirectory,
-} from "@skein/common/system/bundle/cache-directory";
+import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { forgetUnlockKey } from "@skein/common/system/crypto/autolock";
 import { generateStoreKey, storeKeyFromJson } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
+import { discardTree, removeTree, setAside } from "@skein/common/system/fs/remove-tree";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { pollUntil } from "@skein/common/system/poll";
 import { listHostRoutes } from "@skein/common/system/preflight/host-routes";
@@ -113,7 +111,7 @@ export async function initCluster(
     );
     if (restored.ok) return restored;
     for (const name of ["identity", "manager", RESTORE_FILE]) {
-      rmSync(join(options.stateDir, name), { recursive: true, force: true });
+      await removeTree(join(options.stateDir, name));
     }
     return fail(`Cannot restore the backup: ${restored.error}`);
   }
@@ -164,7 +162,7 @@ async function initFromBackup(
   if (!config.ok) return config;
   clearIdentity(options);
   // A restore that was interrupted may have left parts of archives.
-  rmSync(join(options.stateDir, "manager"), { recursive: true, force: true });
+  await removeTree(join(options.stateDir, "manager"));
   const written = await writeRestoredState(options.stateDir, config.value, backup.value, source);
   if (!written.ok) return written;
   writeNodeConfig(options.stateDir, config.value);
@@ -317,7 +315,6 @@ function joinError(reason: string, isElsewhere = false) {
 
 /** `member.json` must go too, or the next cluster's manager would think its log was lost. */
 const CLUSTER_FILES = [
-  "identity",
   "manager",
   "member.json",
   RESTORE_FILE,
@@ -331,17 +328,20 @@ const CLUSTER_FILES = [
   "volumes/.locks",
 ];
 
-/** Deletes all state of the cluster that this machine leaves, including the output of tasks. */
-export function removeClusterState(options: WorkerProcessOptions): void {
-  forgetUnlockKey(join(options.stateDir, "identity"));
-  removeCache(options);
+/**
+ * Deletes all state of the cluster that this machine leaves, including the output of tasks. The
+ * keys are deleted and the rest is set aside before the call returns, so a caller need not wait.
+ */
+export function removeClusterState(options: WorkerProcessOptions): Promise<unknown> {
+  const identity = join(options.stateDir, "identity");
+  forgetUnlockKey(identity);
+  const cache = removeCache(options).catch(() => undefined);
   rmSync(join(options.stateDir, "node.json"), { force: true });
-  for (const name of CLUSTER_FILES) {
-    // Containers leave files that even their owner may not open.
-    removeTreeSync(join(options.stateDir, name));
-    rmSync(join(options.stateDir, name), { recursive: true, force: true });
-  }
+  rmSync(identity, { recursive: true, force: true });
+
+  const trash = CLUSTER_FILES.map((name) => setAside(join(options.stateDir, name)));
   syncDirectory(options.stateDir);
+  return Promise.allSettled([cache, ...trash.map(discardTree)]);
 }
 
 /**
@@ -349,11 +349,11 @@ export function removeClusterState(options: WorkerProcessOptions): void {
  * node has not cleared it, and a running one fails to while an image is unpacking. A cache in the
  * state directory stays: containers outside the cluster use it too.
  */
-function removeCache({ stateDir }: WorkerProcessOptions): void {
+async function removeCache({ stateDir }: WorkerProcessOptions): Promise<void> {
   const config = readNodeConfigFile(stateDir);
   if (config === undefined) return;
   const cache = resolveBundleDirectory(stateDir, config.nodeId);
-  if (dirname(cache) !== stateDir) removeTreeSync(cache);
+  if (dirname(cache) !== stateDir) await discardTree(cache);
 }
 
 export function writeNodeConfig(stateDir: string, config: NodeConfig): void {

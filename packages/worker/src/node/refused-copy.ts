@@ -60,7 +60,7 @@ export function serveRefusedCopy({ home, done, bug }: RefusedCopyDeps): RequestL
       // This deletes only local files. The cluster, and so the original, hears nothing of it.
       "swarm-leave": ({ query, response }) => {
         if (needsForce && !["1", "true"].includes(query.get("force") ?? "")) return refusal;
-        removeClusterState(home);
+        void removeClusterState(home);
         done((error) => sendSwarmResult(response, error));
         return SENT_REPLY;
       },

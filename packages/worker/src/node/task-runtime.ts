@@ -8,6 +8,7 @@ import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { taskName } from "@skein/common/model/task";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
+import { resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
 import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
@@ -22,6 +23,7 @@ import { BundleCache } from "../bundles/bundle-cache.ts";
 import { ContentFetcher } from "../bundles/content-fetcher.ts";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
+import { MOUNTED_BUNDLES } from "../engine/engine.ts";
 import { GuardProcessWatchdog } from "../engine/guard/guards.ts";
 import { Cgroups } from "../engine/limits/cgroup.ts";
 import { createDockerPathResolver } from "../engine/mounts/docker-paths.ts";
@@ -139,6 +141,9 @@ export function openContent(
   const common = { clock, log, metrics };
   const bundles = new BundleCache({ directory, network, managers, ...common });
   void bundles.closeOldBundles();
+  // The parent has the trash of a whole cache.
+  for (const name of ["..", ".", MOUNTED_BUNDLES, "homes"])
+    void resumeRemovals(join(directory, name), log);
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
   const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
   const fetcher = new ContentFetcher(bundles, images);

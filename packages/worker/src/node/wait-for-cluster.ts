@@ -59,7 +59,7 @@ export async function waitForCluster(
     return waitForCluster(options, undefined);
   }
   if (!isNodeLocked(identity)) return undefined;
-  const leave = () => removeClusterState(home);
+  const leave = () => void removeClusterState(home);
   const respond = await serveUntil(options, onListening, (done) =>
     createLockedApi({ ...options, directory: identity, leave, done }),
   );

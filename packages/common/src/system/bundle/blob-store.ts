@@ -15,6 +15,7 @@ import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { measureDiskSpace, requireRoom } from "../fs/disk-space.ts";
+import { removeTree } from "../fs/remove-tree.ts";
 import { syncPath } from "../fs/replace-file.ts";
 import { afterFsyncDelay } from "../fs/slow-disk.ts";
 import { ImageError } from "../image/image-error.ts";
@@ -53,7 +54,7 @@ export class BlobStore {
       const path = join(directory, name);
       if (/^[0-9a-f]{64}$/.test(name)) {
         files.#bytes.set(`${PREFIX}${name}`, (await fs.stat(path)).size);
-      } else await fs.rm(path, { recursive: true, force: true }); // F2
+      } else await removeTree(path); // F2
     }
     return files;
   }
@@ -153,7 +154,7 @@ export class BlobStore {
     return this.runTransfer(() =>
       BlobStore.open(directory)
         .then(transfer)
-        .finally(() => fs.rm(directory, { recursive: true, force: true })),
+        .finally(() => removeTree(directory)),
     );
   }
 

@@ -6,10 +6,11 @@ import { Readable } from "node:stream";
 import { expect } from "chai";
 import type { Headers } from "tar-stream";
 import tar from "tar-stream";
+import { removeTree } from "../fs/remove-tree.ts";
 import { listBundleDirectory } from "./list-directory.ts";
 import { digestArchive, packDirectory } from "./pack.ts";
 import { checkBundleArchive, readBundleArchive } from "./read-archive.ts";
-import { removeTree, unpackBundleArchive } from "./unpack.ts";
+import { unpackBundleArchive } from "./unpack.ts";
 
 /**
  * The digest of the directory that `plant` makes. If it changes, every existing bundle counts as

@@ -1,10 +1,7 @@
 /** The location of a node's unpacked bundles. */
-import { spawnSync } from "node:child_process";
-import { accessSync, chmodSync, constants, existsSync, lstatSync, rmSync } from "node:fs";
+import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
 import type { NodeId } from "../../ids.ts";
-import { encodeFileName, listFileNames } from "../fs/file-names.ts";
-import { hasSubordinateIds, wrapInUserNamespace } from "../process/id-map.ts";
 
 const SHARED = "/var/cache";
 
@@ -20,24 +17,4 @@ export function resolveBundleDirectory(stateDir: string, nodeId: NodeId): string
   } catch {
     return join(stateDir, "bundles");
   }
-}
-
-/** Removes a read-only tree of bundles, for when no worker is left to do that. */
-export function removeTreeSync(directory: string): void {
-  try {
-    makeWritable(directory);
-    rmSync(directory, { recursive: true, force: true });
-  } catch {
-    // The directory is missing, or a container gave files in it to other users.
-    if (existsSync(directory) && hasSubordinateIds()) {
-      spawnSync(...wrapInUserNamespace("rm", ["-rf", "--", directory]));
-    }
-  }
-}
-
-function makeWritable(directory: string): void {
-  const path = encodeFileName(directory);
-  if (!lstatSync(path).isDirectory()) return;
-  chmodSync(path, 0o700);
-  for (const name of listFileNames(directory)) makeWritable(join(directory, name));
 }

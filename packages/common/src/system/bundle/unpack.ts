@@ -2,15 +2,12 @@
  * Unpacks an archive into a read-only directory. Symbolic links are created last, so nothing is
  * written through a link.
  */
-import { execFile } from "node:child_process";
 import { promises as fs, type PathLike } from "node:fs";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
 import type { WritePriority } from "../../disk-policy.ts";
-import { fail, type Result } from "../../result.ts";
 import { requireRoom } from "../fs/disk-space.ts";
-import { decodeFileName, encodeFileName } from "../fs/file-names.ts";
-import { hasSubordinateIds, wrapInUserNamespace } from "../process/id-map.ts";
+import { fail, type Result } from "../../result.ts";
+import { encodeFileName } from "../fs/file-names.ts";
 import type { BlobInfo } from "./pack.ts";
 import { readBundleArchive } from "./read-archive.ts";
 
@@ -65,26 +62,5 @@ async function writeFile(
     await file.chmod(mode);
   } finally {
     await file.close();
-  }
-}
-
-/** Removes a tree, even if it is read-only or a container gave its files to other users. */
-export async function removeTree(root: string): Promise<void> {
-  const found = await fs.lstat(root).catch(() => undefined);
-  if (found === undefined) return;
-  try {
-    if (found.isDirectory()) await makeWritable(root);
-    await fs.rm(root, { recursive: true, force: true });
-  } catch (error) {
-    if (!hasSubordinateIds()) throw error;
-    await promisify(execFile)(...wrapInUserNamespace("rm", ["-rf", "--", root]));
-  }
-}
-
-async function makeWritable(directory: string): Promise<void> {
-  const path = encodeFileName(directory);
-  await fs.chmod(path, WRITABLE);
-  for (const entry of await fs.readdir(path, { withFileTypes: true, encoding: "buffer" })) {
-    if (entry.isDirectory()) await makeWritable(join(directory, decodeFileName(entry.name)));
   }
 }

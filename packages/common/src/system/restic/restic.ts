@@ -22,7 +22,7 @@ import {
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { suggestInstall } from "../../preflight/host.ts";
 import { decodeJson } from "../../schema.ts";
-import { removeTree } from "../bundle/unpack.ts";
+import { removeTree } from "../fs/remove-tree.ts";
 import { listTmpfsCandidates } from "../fs/secret-directories.ts";
 import { findTmpfsDirectory } from "../fs/tmpfs.ts";
 import { readHostFacts } from "../preflight/read-host.ts";

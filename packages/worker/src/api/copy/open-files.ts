@@ -10,7 +10,7 @@ import { containerState } from "@skein/common/api/container";
 import { listVolumeRestrictions } from "@skein/common/model/volume-options";
 import { ok } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
 import { CONTAINER_PID_FILE, ociMountsSchema } from "../../engine/container/container.ts";

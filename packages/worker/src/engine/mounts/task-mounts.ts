@@ -9,6 +9,7 @@ import {
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { RunSpec, TaskMount, VolumeSubpath } from "../engine.ts";
+import { hasFiles } from "../volumes/inventory.ts";
 import { chownVolume, type VolumeStore } from "../volumes/store.ts";
 import { locateAnonymousVolume } from "./anonymous-volumes.ts";
 import { type NodeDnsFiles, planDnsFiles } from "./dns-files.ts";
@@ -150,9 +151,7 @@ async function openAnonymousVolume(
 ) {
   const path = locateAnonymousVolume(directory, target);
   await fs.mkdir(path, { recursive: true });
-  // A container may have given the directory to a user whose files the worker cannot read.
-  const names = await fs.readdir(path).catch(() => undefined);
-  if (names?.length !== 0) return path;
+  if (hasFiles(path)) return path;
   await fs.writeFile(`${path}.json`, JSON.stringify({ task, target }), { flush: true });
   await fs.chmod(path, 0o755);
   await chownVolume(path, owner);

@@ -1,17 +1,10 @@
 /** Finds the mounts of a running task that lack `nodev` or `nosuid`. */
+import { type MountEntry, readMounts } from "@skein/common/mount-table";
 
 /** A mount point, and the options that it should have. */
 export interface Remount {
   readonly target: string;
   readonly options: string;
-}
-
-interface Mount {
-  readonly device: string;
-  readonly source: string;
-  readonly target: string;
-  readonly options: readonly string[];
-  readonly type: string;
 }
 
 /** The directory of a named or an anonymous volume. */
@@ -31,7 +24,7 @@ export function findUnsafeMounts(
   const devices = [task, node].map(
     (text) => readMounts(text).findLast(({ target }) => target === "/dev")?.device,
   );
-  const isCovered = ({ device, source, target, type }: Mount): boolean =>
+  const isCovered = ({ device, source, target, type }: MountEntry): boolean =>
     isContainer
       ? !devices.includes(device) && type !== "devpts" && !SYSTEM.test(target)
       : VOLUME.test(source);
@@ -42,21 +35,4 @@ export function findUnsafeMounts(
     .filter(isCovered)
     .filter(({ options }) => !needed.every((option) => options.includes(option)))
     .map(({ target, options }) => ({ target, options: [...options, ...needed].join(",") }));
-}
-
-/** The format is that of proc_pid_mountinfo(5). */
-export function readMounts(text: string): readonly Mount[] {
-  const lines = text.split("\n").filter((line) => line !== "");
-  return lines.map((line) => {
-    const [, , device = "", source = "", target = "", options = "", ...rest] = line.split(" ");
-    return {
-      device,
-      source,
-      target: target.replaceAll(/\\(\d{3})/g, (_, code) =>
-        String.fromCharCode(Number(`0o${code}`)),
-      ),
-      options: options.split(","),
-      type: rest[rest.indexOf("-") + 1] ?? "",
-    };
-  });
 }

@@ -140,23 +140,33 @@ describe("retired copies of anonymous volumes", () => {
         expect(readRows(), `after ${writes} writes`).to.deep.equal(["42"]);
         await copies.discard(copies.list()[0]?.id ?? "");
         expect(fs.readdirSync(join(root, "volumes", ANONYMOUS))).to.deep.equal([]);
+        await endDeletion?.();
       }
       expect(writes).to.be.above(8);
     });
   }
 });
 
+/** Lets an interrupted deletion end, because a process runs only a few at once. */
+let endDeletion: (() => Promise<unknown>) | undefined;
+
 /** The next write never returns, so no cleanup runs. Returns false if the work ends first. */
 function crashAfter(writes: number, work: () => Promise<void>): Promise<boolean> {
-  const { mkdir, writeFile, rename, rm, symlink } = fs.promises;
-  const real = { mkdir, writeFile, rename, rm, symlink };
+  const { mkdir, writeFile, rename, rm, symlink, unlink, rmdir } = fs.promises;
+  const real = { mkdir, writeFile, rename, rm, symlink, unlink, rmdir };
   let left = writes;
   return new Promise<boolean>((resolve, reject) => {
+    const hang = (name: string) =>
+      new Promise<void>((resume) => {
+        const isDeletion = name === "unlink" || name === "rmdir";
+        endDeletion = isDeletion ? () => Promise.all([resume(), ended]) : undefined;
+        resolve(true);
+      });
     for (const [name, call] of Object.entries(real)) {
       Reflect.set(fs.promises, name, (...args: unknown[]) =>
-        left-- > 0 ? Reflect.apply(call, undefined, args) : new Promise(() => resolve(true)),
+        left-- > 0 ? Reflect.apply(call, undefined, args) : hang(name),
       );
     }
-    work().then(() => resolve(false), reject);
+    const ended = work().then(() => resolve(false), reject);
   }).finally(() => Object.assign(fs.promises, real));
 }

@@ -14,8 +14,8 @@ import type { Log } from "@skein/common/io/log";
 import { type AnonymousCopy, anonymousCopySchema } from "@skein/common/model/anonymous-copy";
 import { EVICTION_CHECK, type MachineFault } from "@skein/common/model/machine-fault";
 import { decodeJson, SHORT_TEXT_MAX } from "@skein/common/schema";
-import { removeTree } from "@skein/common/system/bundle/unpack";
 import { type EvictionSource } from "@skein/common/system/fs/disk-space";
+import { discardTree, removeTree, resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
@@ -26,7 +26,7 @@ import {
   listAnonymousVolumes,
 } from "../mounts/anonymous-volumes.ts";
 import { selectEvictedCopy, selectSurplusCopy } from "./retention.ts";
-import { flushFileSystem, INCOMING, setAside, type VolumeStore } from "./store.ts";
+import { flushFileSystem, INCOMING, type VolumeStore } from "./store.ts";
 
 export const ANONYMOUS = ".anonymous";
 const SWEEP_MS = 60_000;
@@ -128,7 +128,7 @@ export class AnonymousCopies {
 
   async #sweepCopy(id: string, now: number): Promise<void> {
     const place = join(this.#root, id);
-    if (id.startsWith(INCOMING)) return removeTree(place);
+    if (id.startsWith(INCOMING)) return discardTree(place);
     if (existsSync(join(place, EVICTED))) return this.#sweepEvicted(id, now);
     const copy = this.#copies.get(id) ?? (await readCopy(place));
     if (copy === undefined) return;
@@ -152,6 +152,7 @@ export class AnonymousCopies {
     const notice = join(place, EVICTED);
     const copy = decodeJson(anonymousCopySchema, await fs.readFile(notice, "utf8"));
     if (copy !== undefined) this.#evicted.set(id, copy);
+    await resumeRemovals(place, this.#log);
     await removeTree(join(place, "_data"));
     if (now - (await fs.stat(notice)).ctimeMs <= EVICTION_NOTICE_MS) return;
 
@@ -178,7 +179,7 @@ export class AnonymousCopies {
     }
 
     await syncPath(place); // K1
-    await removeTree(path);
+    await discardTree(path);
     // `docker cp` still finds the ended task's files.
     await fs.symlink(data, path);
   }
@@ -187,7 +188,7 @@ export class AnonymousCopies {
     this.#log.write("info", "retired copy deleted", { reason, ...this.#copies.get(id) });
     this.#copies.delete(id);
     const place = join(this.#root, id);
-    await removeTree(setAside(place) ?? place);
+    await removeTree(place);
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {

@@ -79,12 +79,14 @@ describe("the disks that hold data (needs root)", () => {
     expect(await store.findMissingDisk(volume("db"))).to.equal(undefined);
   });
 
-  it("leaves a disk at its mount point when its volume is removed", async () => {
+  it("refuses to remove a volume with a mounted disk, and keeps it whole", async () => {
     const store = openStore();
     const data = join(store.root, "db/_data");
     await store.create("db", {});
     mount(data);
+    mkdirSync(join(data, "rows"));
     expect(await store.remove("db").catch(String)).to.include("EBUSY");
+    expect(store.inventory.inspect("db")?.hasData).to.equal(true);
     expect(spawnSync("mountpoint", [data]).status).to.equal(0);
   });
 

@@ -9,11 +9,11 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { DISK_CHECK, type MachineFault } from "@skein/common/model/machine-fault";
+import { readMounts } from "@skein/common/mount-table";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import { containsPath } from "../mounts/mount-plan.ts";
-import { readMounts } from "../mounts/unsafe-mounts.ts";
 
 /** A scan of a thousand volumes reads the mount table again only after this long. */
 const MOUNT_TABLE_MS = 100;

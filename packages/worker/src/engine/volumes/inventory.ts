@@ -166,7 +166,7 @@ async function listNames(directory: string): Promise<readonly string[]> {
 }
 
 /** A directory that a container has closed to this user counts as filled. */
-function hasFiles(path: string): boolean {
+export function hasFiles(path: string): boolean {
   const directory = attempt(() => fs.opendirSync(path, { bufferSize: 1 }));
   const first = attempt(() => directory?.readSync());
   directory?.closeSync();

@@ -9,7 +9,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { existsSync, promises as fs, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { dirname, join, resolve as resolvePath } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { validateVolumeName } from "@skein/common/model/volume-name";
@@ -20,7 +20,13 @@ import {
 } from "@skein/common/model/volume-options";
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeJson } from "@skein/common/schema";
-import { removeTree } from "@skein/common/system/bundle/unpack";
+import {
+  discardTree,
+  removeTree,
+  resumeRemovals,
+  setAside,
+  TRASH_PREFIX,
+} from "@skein/common/system/fs/remove-tree";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { canMapMultipleUids, wrapInUserNamespace } from "@skein/common/system/process/id-map";
@@ -34,6 +40,7 @@ import { describeSystemError } from "../process/resolve.ts";
 import { VolumeAccess } from "./access.ts";
 import {
   ANONYMOUS_VOLUME_LABEL,
+  hasFiles,
   type VolumeFile,
   VolumeInventory,
   volumeFileSchema,
@@ -56,8 +63,8 @@ export type VolumeOwner = FileOwner & { readonly group?: number };
 
 const SETGID = 0o2000;
 
-/** No volume's name begins with a dot. */
-export const INCOMING = ".incoming-";
+/** Files are received as trash, so the next worker deletes what a crash leaves. */
+export const INCOMING = TRASH_PREFIX;
 /** Holds what each standby of this node's volumes has acknowledged (standby/send.ts). */
 export const INDEXES = ".indexes";
 /** A node does not learn that a standby is gone, so it deletes an index unused for this long. */
@@ -90,7 +97,9 @@ export class VolumeStore {
     this.#mounts = new VolumeMounts(root);
     thawRecordedGroups(root);
     recoverReplaced(root);
-    this.#swept = sweepIncoming(root).catch(() => undefined);
+    this.#swept = resumeRemovals(root)
+      .then(() => sweepIndexes(root))
+      .catch(() => undefined);
   }
 
   async list(): Promise<readonly Volume[]> {
@@ -254,12 +263,12 @@ export class VolumeStore {
     const isUnknown = ANONYMOUS_VOLUME_LABEL in labels && !existsSync(join(directory, "identity"));
     const real = join(await fs.realpath(this.root).catch(() => this.root), name);
     const points = [real, join(real, "_data")];
-    const isMounted = points.some((point) => this.inventory.disks.isMounted(point));
     // If the removal is interrupted, the next volume of this name must not get the remaining files.
-    const aside = isMounted ? undefined : setAside(directory);
+    const aside = setAside(directory);
     rmSync(join(directory, "volume.json"), { force: true });
     const isRecorded = isUnknown || this.inventory.recordRemoval(name);
-    await removeTree(aside ?? directory);
+    // On a full disk, the record needs the space of the files.
+    await (isRecorded ? discardTree : removeTree)(aside);
     for (const point of points) this.inventory.disks.forget(point);
     if (!isRecorded) this.inventory.recordRemoval(name);
     // Otherwise a power cut would give the old files to the next volume of this name.
@@ -297,7 +306,7 @@ async function isUnclaimed(path: string, { group }: VolumeOwner): Promise<boolea
   if (group === undefined && (mode & SETGID) !== 0) return false;
   const { first = 0, count: users = 0 } = findServiceUidRange() ?? {};
   const isOwnUser = first <= uid && uid < first + users;
-  return (uid === 0 || isOwnUser) && (await fs.readdir(path)).length === 0;
+  return (uid === 0 || isOwnUser) && !hasFiles(path);
 }
 
 /** Sets the owner, if we are root. New files in a shared volume inherit its group. */
@@ -305,17 +314,6 @@ export async function chownVolume(path: string, { uid, gid, group }: VolumeOwner
   if (process.getuid?.() !== 0) return;
   await fs.chown(path, uid, group ?? gid);
   if (group !== undefined) await fs.chmod(path, 0o2775);
-}
-
-/** Returns the new path, which the next worker sweeps. A full disk may have no room for it. */
-export function setAside(directory: string): string | undefined {
-  const aside = join(dirname(directory), `${INCOMING}${process.hrtime.bigint()}`);
-  try {
-    renameSync(directory, aside);
-    return aside;
-  } catch {
-    return undefined;
-  }
 }
 
 /** Puts back a volume whose replacement was cut short, before a task can create an empty one. */
@@ -342,14 +340,6 @@ export async function checkUnpackedVolume(directory: string): Promise<void> {
 
 /** Largest `volume.json` in an archive, because it is read into memory. */
 const VOLUME_FILE_BYTES_MAX = 4 * 1024 * 1024;
-
-/** Removes the partly received or removed volumes that a previous worker left. */
-async function sweepIncoming(root: string): Promise<void> {
-  for (const name of await fs.readdir(root)) {
-    if (name.startsWith(INCOMING)) await removeTree(join(root, name));
-  }
-  await sweepIndexes(root);
-}
 
 export async function sweepIndexes(root: string): Promise<void> {
   for (const name of await fs.readdir(join(root, INDEXES)).catch(() => [])) {

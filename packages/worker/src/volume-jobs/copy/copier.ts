@@ -11,6 +11,7 @@ import { tryParseJson } from "@skein/common/json";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import { fail, ok, type Result } from "@skein/common/result";
 import { DISK_FULL_REASON, isDiskFullError } from "@skein/common/system/fs/no-space";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import {
   type BackgroundOptions,
   explainMemoryKill,
@@ -90,7 +91,7 @@ async function capture(
     readsAll: request.readsAll === true,
     bootId: findBootId(),
   };
-  const removeWork = (): Promise<void> => fs.rm(workDirectory, { recursive: true, force: true });
+  const removeWork = (): Promise<void> => removeTree(workDirectory);
   try {
     if (mode !== "final") {
       await removeWork();

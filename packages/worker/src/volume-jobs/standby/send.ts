@@ -20,6 +20,7 @@ import type { NodeId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { dialLinkStream } from "@skein/common/system/link/link-duplex";
 import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
 import type { JobContext, VolumeWriters } from "../interfaces.ts";
@@ -136,7 +137,7 @@ async function transfer(session: Session): Promise<VolumeJobResult> {
   const result = sequences && { snapshot: { takenAt, pauseMs, bytes, sequences } };
   await channel.send({ kind: "commit", sequence, digest, ...result });
   const { warning } = await stored;
-  await fs.rm(directory, { recursive: true, force: true });
+  await removeTree(directory);
   await sweepIndexes(deps.root);
   if (nextIndex !== undefined) {
     // No sync is needed: an index is not used after a reboot.
