@@ -13,6 +13,8 @@ import {
   LONG_FILES,
   OUTBOUND_FILE,
   PARAMETERS_MAX,
+  RECURSIVE_REMOVALS,
+  REMOVE_TREE_FILE,
   TEST_FILE_LINES_MAX,
 } from "./rules.ts";
 import { type Zone, zoneOf } from "./zones.ts";
@@ -40,6 +42,7 @@ export function checkFile(source: ts.SourceFile): readonly Finding[] {
   const context: Context = { path, zone, source, text, add };
   checkLines(path, zone, text, findings);
   if (zone === "core") checkHeader(context);
+  if (zone !== "test") checkRemovals(context);
   const visit = (node: ts.Node): void => {
     checkNode(context, node);
     ts.forEachChild(node, visit);
@@ -85,6 +88,32 @@ function checkNode(context: Context, node: ts.Node): void {
   if (context.zone === "core") checkPurity(context, node);
   else checkKill(context, node);
   if (context.zone === "shell") checkHttpClient(context, node);
+}
+
+function checkRemovals({ path, source, add }: Context): void {
+  if (path === REMOVE_TREE_FILE || !/^packages\/(common|manager|worker)\//.test(path)) return;
+  const found: ts.Node[] = [];
+  const visit = (node: ts.Node): void => {
+    if (isRecursiveRemoval(node)) found.push(node);
+    ts.forEachChild(node, visit);
+  };
+  visit(source);
+
+  if (found.length <= (RECURSIVE_REMOVALS[path.replace("packages/", "")] ?? 0)) return;
+  for (const node of found) add(node, "remove-tree", `use removeTree of ${REMOVE_TREE_FILE}`);
+}
+
+/** A call of Node.js whose options may be recursive, or a command in a script or in arguments. */
+function isRecursiveRemoval(node: ts.Node): boolean {
+  if (ts.isStringLiteral(node) && node.text === "rm")
+    return /"(-\w*r\w*|--recursive)"/i.test(node.parent.getText());
+  if (ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node))
+    return /\brm( -\w+)* (-\w*[rR]|--recursive)|(^| )-delete\b/.test(node.text);
+  if (!ts.isCallExpression(node) || !/\brm(dir)?(Sync)?$/.test(node.expression.getText()))
+    return false;
+  const [, options] = node.arguments;
+  if (options === undefined || ts.isFunctionLike(options)) return false;
+  return !ts.isObjectLiteralExpression(options) || /recursive|\.\.\./.test(options.getText());
 }
 
 function checkHttpClient({ path, add }: Context, node: ts.Node): void {

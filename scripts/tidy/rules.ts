@@ -11,6 +11,28 @@ export const PARAMETERS_MAX = 4;
 /** The only file that may signal other processes: `process.kill(0)` would hit our own group. */
 export const KILL_FILE = "packages/common/src/system/process/kill.ts";
 
+/** The only file that removes trees. Node.js starts on all entries at once, and crosses mounts. */
+export const REMOVE_TREE_FILE = "packages/common/src/system/fs/remove-tree.ts";
+
+/** The other recursive removals that a node runs: how many each file below `packages` has. */
+export const RECURSIVE_REMOVALS: Readonly<Record<string, number>> = {
+  // A few keys or secrets, which must be gone at once.
+  "common/src/system/crypto/autolock.ts": 1,
+  "common/src/system/fs/secret-directories.ts": 1,
+  "worker/src/engine/mounts/secrets.ts": 2,
+  "worker/src/node/membership.ts": 2,
+  // A few files of Skein's own.
+  "common/src/system/fs/tmpfs.ts": 2,
+  "common/src/system/install/installation.ts": 2,
+  "common/src/system/preflight/probes.ts": 1,
+  "worker/src/planes/rootless/probe.ts": 1,
+  // Another process deletes what it has made.
+  "worker/src/builder/step-cache.ts": 1,
+  "worker/src/builder/workspace.ts": 1,
+  "worker/src/images/start-script.ts": 2,
+  "worker/src/images/unpack-layer.ts": 1,
+};
+
 /** The client for servers outside the cluster. It alone knows proxies and far hosts. */
 export const OUTBOUND_FILE = "packages/common/src/system/outbound/client.ts";
 
