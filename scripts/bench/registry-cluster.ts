@@ -117,6 +117,26 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
     },
     run: async (options) => (await import("./footprint.ts")).benchFootprint(options),
   },
+  files: {
+    measures:
+      "Elections, delays and memory while 50,000 and 500,000 files are verified and deleted",
+    shortForm: "50,000 files only",
+    argument: { counts: "rounds", full: 1, short: 1, max: 1 },
+    needs: ["root", "restic"],
+    page: {
+      title: "Many files",
+      options: { rounds: 1, short: false },
+      method: `
+        The leader of three managers has a volume of empty files, 1,000 to a directory, and a backup
+        on the same disk. \`skein backup --verify\` restores the files and deletes them. Then the
+        volume is removed, and the clock stops when its last file is gone. \`rm -rf\` deletes an
+        equal tree. Meanwhile the leader gets a write and its worker a read, twice a second.
+        Memory is the peak resident size above that at the start, without child processes: restic,
+        \`rm\`, and the one that takes 128 MB to derive the backup's key. An
+        election, or more than 30 MB, fails the run.`,
+    },
+    run: async (options) => (await import("./files.ts")).benchFiles(options),
+  },
   volumes: {
     measures: "Pause, downtime of a move and memory for a PostgreSQL of 0.7 and 7 GB",
     shortForm: "0.7 GB only",

@@ -15,6 +15,7 @@ const PROGRAMS = {
   haproxy: ["haproxy", "-v"],
   iperf3: ["iperf3", "--version"],
   iptables: ["iptables", "--version"],
+  restic: ["restic", "version"],
   runc: ["runc", "--version"],
   wrk: ["wrk", "--version"],
 } as const;
