@@ -50,7 +50,7 @@ describe("eviction", () => {
     const { node, evict } = createNode(0, [0, 0, 0, 0, 500]);
     Object.defineProperty(node, "free", {
       get: () => (fs.readdirSync(root)[0] ? 0 : 1000),
-      set: () => undefined,
+      set: () => {},
     });
     await discardTree(`${root}/tree`);
     await evict();
