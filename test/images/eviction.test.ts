@@ -25,16 +25,11 @@ describe(`the images of deploys${unsupported ? ` (needs ${unsupported})` : ""}`,
     await bench.cluster.skein("stack", "deploy", "-c", join(directory, "compose.yml"), stack);
   }
 
-  it("are pruned once their stack is removed", async () => {
-    await deploy("preview", 1);
-    expect(await bench.cluster.skein("image", "prune")).not.to.contain("preview-web");
-    await bench.cluster.skein("stack", "rm", "preview");
-    const pruned = await bench.cluster.skein("image", "prune");
-    expect(pruned).to.contain("Untagged: preview-web").and.not.contain("base");
-  });
-
   it("are evicted with their files, except those of the last two revisions", async () => {
     const { cluster } = bench;
+    await deploy("preview", 1);
+    await cluster.skein("stack", "rm", "preview");
+    expect(await cluster.skein("image", "prune")).not.to.contain("preview-web");
     for (const version of [1, 2, 3]) await deploy("app", version);
     const history = await cluster.skein("stack", "history", "--json", "app");
     const leader = await cluster.leader();
@@ -55,6 +50,9 @@ describe(`the images of deploys${unsupported ? ` (needs ${unsupported})` : ""}`,
       timeoutMs: 60_000,
     });
     expect(listKept()).to.deep.equal([false, true, true]);
+    expect(await cluster.skein("image", "ls"))
+      .to.contain("base")
+      .and.not.contain("preview-web");
     expect(await cluster.skein("timeline")).to.contain(`evict: ${node.name} is short of disk`);
 
     const { err } = await cluster.attempt("stack", "rollback", "--to", "1", "app");

@@ -27,10 +27,7 @@ export function addImagePruneCommand(image: SkeinCommand): void {
     "From now on, remove pulled and nameless images that are unused for this long, or off",
   );
   image
-    .subcommand(
-      "prune",
-      "Remove unused images that are nameless, or were built for a removed stack",
-    )
+    .subcommand("prune", "Remove nameless images that no service, container or rollback uses")
     .option("-a, --all", "Also remove named ones, even if they were built or loaded")
     .option("--filter <filter>", "Filter by until or label, as in until=168h", collectValues)
     .option("-f, --force", "Accepted as in Docker. This command never prompts")

@@ -23,8 +23,6 @@ export interface StoredImages extends ImageCatalog {
   readonly registries: RegistrySettings;
   /** The platforms of the nodes that run these images. A pull fetches each. */
   readonly platforms: readonly string[];
-  /** The ids of images that were built for a deploy which no longer needs them. */
-  readonly evictable?: readonly string[];
 }
 
 export interface ImageStore {
@@ -36,7 +34,7 @@ export interface ImageStore {
   change(change: ImageChange): Promise<void>;
   /** Reads a blob of a stored image. A manager that lacks the blob fetches it first. */
   blob(digest: string): AsyncIterable<Uint8Array>;
-  /** Deletes what the disk policy may evict, until `isSatisfied`. Only a cluster has such images. */
+  /** Deletes what the disk policy may evict, until `isSatisfied`. Only a cluster evicts. */
   evict?(isSatisfied: () => boolean): Promise<void>;
 }
 

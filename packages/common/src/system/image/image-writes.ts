@@ -74,9 +74,8 @@ export async function pruneImages(call: ImageRequest): Promise<object> {
   const unused = (await selectImages(store, stored, filters))
     .flatMap(({ rows }) => rows)
     .filter(
-      ({ id, names }) => includesNamed || names.length === 0 || stored.evictable?.includes(id),
-    )
-    .filter(({ id }) => stored.usersOf(id).length === 0);
+      ({ id, names }) => (includesNamed || names.length === 0) && stored.usersOf(id).length === 0,
+    );
   const report = [];
   for (const image of unused) report.push(...(await remove(store, image, image.names, false)));
   const left = stored.images.filter((image) => !unused.includes(image));

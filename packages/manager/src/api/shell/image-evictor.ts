@@ -25,7 +25,7 @@ export class ImageEvictor {
     this.#watch.cancel();
   }
 
-  list(running: readonly RunningImage[]): readonly Evictable[] {
+  #list(running: readonly RunningImage[]): readonly Evictable[] {
     const wall = this.#backend.wall();
     return listEvictable(this.#backend.view, { running, wall, deployedAt: this.#deployedAt });
   }
@@ -45,10 +45,10 @@ export class ImageEvictor {
     if (bundles === undefined || images === undefined || isSatisfied()) return;
     await bundles.deleteUnused();
 
-    while (!isSatisfied() && this.list([]).length > 0) {
+    while (!isSatisfied() && this.#list([]).length > 0) {
       const { running, silent } = await listRunningImages(this.#backend);
       // A manager that does not respond may have a container of any image.
-      const next = this.list(running).find(({ bundle }) => bundle || silent === undefined);
+      const next = this.#list(running).find(({ bundle }) => bundle || silent === undefined);
       if (next === undefined && silent) throw new Error(`${silent} did not list its containers`);
       if (next === undefined) return;
 

@@ -85,9 +85,7 @@ export class ImagePruner {
 export function withRunningImages(
   backend: ApiBackend,
   images: ImageStore,
-  evictor: Required<Pick<ImageStore, "evict">> & {
-    list(running: readonly RunningImage[]): readonly { id: string }[];
-  },
+  evictor: Required<Pick<ImageStore, "evict">>,
 ): ImageStore {
   return {
     files: images.files,
@@ -95,10 +93,9 @@ export function withRunningImages(
     blob: (digest) => images.blob(digest),
     evict: (isSatisfied) => evictor.evict(isSatisfied),
     read: async () => {
-      const { running, silent } = await listRunningImages(backend);
+      const { running } = await listRunningImages(backend);
       const stored = await images.read();
-      const evictable = silent ? [] : evictor.list(running).map(({ id }) => id);
-      return { ...stored, ...withImageUsers(stored, running), evictable };
+      return { ...stored, ...withImageUsers(stored, running) };
     },
   };
 }

@@ -74,12 +74,11 @@ export interface ServeApiOptions {
 export interface ApiServer extends UnixServer {
   /** Accepts the calls of another manager (`/calls`). */
   calls(): LinkReceiver;
-  readonly evictor: ImageEvictor;
 }
 
 export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServer, ListenError>> {
   const api = new ManagerApi(options.backend);
-  const { handler, onUpgrade, evictor } = api;
+  const { handler, onUpgrade } = api;
   const server = await serveUnixSocket({
     path: options.path,
     group: getApiGroupId(),
@@ -95,17 +94,12 @@ export async function serveApi(options: ServeApiOptions): Promise<Result<ApiServ
     api.close();
     return close();
   };
-  return ok({
-    accept,
-    evictor,
-    close: closeAll,
-    calls: () => createLeaderCallReceiver(api.handleCall),
-  });
+  return ok({ accept, close: closeAll, calls: () => createLeaderCallReceiver(api.handleCall) });
 }
 
 /** Routes and handles requests. The server owns the connections. */
 export class ManagerApi {
-  readonly evictor: ImageEvictor;
+  readonly #evictor: ImageEvictor;
   readonly #backend: ApiBackend;
   readonly #events: EventHub;
   readonly #budget: ApiAdmissionBudget;
@@ -135,7 +129,7 @@ export class ManagerApi {
       return SENT_REPLY;
     });
     const { images } = backend;
-    this.evictor = new ImageEvictor(backend);
+    this.#evictor = new ImageEvictor(backend);
     this.#pruner = images && new ImagePruner(backend, images);
     const serveImages = (store: ImageStore) =>
       this.#streamed((request) => {
@@ -143,7 +137,7 @@ export class ManagerApi {
           request.route.name,
         );
         return serveImageRoute(
-          countsUsers ? withRunningImages(backend, store, this.evictor) : store,
+          countsUsers ? withRunningImages(backend, store, this.#evictor) : store,
           request,
         );
       });
@@ -224,7 +218,7 @@ export class ManagerApi {
     this.#leader.close();
     this.#tasks.close();
     this.#pruner?.close();
-    this.evictor.close();
+    this.#evictor.close();
   }
 
   /** Serves a request whose body is read whole, here or on the leader. */
