@@ -127,7 +127,7 @@ describe("the manual", () => {
   });
 
   it("gives the limits that the code has", () => {
-    const files = findFiles("packages/**/*limits.ts");
+    const files = [...findFiles("packages/**/*limits.ts"), "packages/common/src/disk-policy.ts"];
     const modules: Record<string, unknown>[] = files.map((path) =>
       requireSource(resolve(path), import.meta.url),
     );

@@ -342,7 +342,7 @@ describe("an image store", function () {
       expect(fetched).to.have.members([...store.files.sizes.keys()]);
     });
 
-    it("refuses a large blob at once, and gives up a layer that grows too large", async function () {
+    it("refuses a large blob at once, and a layer that grows too large", async function () {
       const disk = join(root, "node");
       await fs.mkdir(disk);
       const size = "size=20m";

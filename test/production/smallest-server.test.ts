@@ -1,4 +1,4 @@
-/** One server with the least memory and disk of docs/operations/requirements.md looks after itself. */
+/** One server with the least memory and disk that the manual states looks after itself. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

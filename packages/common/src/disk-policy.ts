@@ -67,7 +67,7 @@ export interface EvictionRequest extends PlannedWrite {
  * the images of running and last good revisions are not among it.
  */
 export const EVICTION_ORDER = [
-  /** Downloaded layers that wait for other nodes, and unpacked images and bundles without a task. */
+  /** Downloads that wait for other nodes, and unpacked images and bundles without a task. */
   "unpacked",
   "old-build-cache",
   /** Those that Skein built for removed stacks and old revisions. */

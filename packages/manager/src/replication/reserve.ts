@@ -20,7 +20,7 @@ export function classifyReserveUse(command: Command, isFromClient: boolean): Res
     case "write-stack":
       return command.revision === undefined ? "removal" : "none";
     case "change-images":
-      return command.change.action === "remove" ? "removal" : "none";
+      return ["remove", "evict"].includes(command.change.action) ? "removal" : "none";
     // These hold the number of backups to keep, and the copies of volumes to discard.
     case "set-trust":
     case "write-volume-sets":

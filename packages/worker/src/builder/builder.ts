@@ -14,6 +14,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { getImagePlatform } from "@skein/common/image/config";
 import type { Log } from "@skein/common/io/log";
 import { type EvictionSource, makeRoom, requireRoom } from "@skein/common/system/fs/disk-space";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import type { Reply } from "@skein/common/system/http/reply";
 import { errorReply, json, SENT_REPLY, writeProgress } from "@skein/common/system/http/reply";
 import { hijackConnection, type RouteRequest } from "@skein/common/system/http/router";
@@ -107,7 +108,7 @@ export class ImageBuilder {
 
   async build({ incoming: request, response }: RouteRequest): Promise<Reply> {
     const stop = new AbortController();
-    response.on("close", () => stop.abort(new BuildError("the client left")));
+    onceClosed(response, () => stop.abort(new BuildError("the client left")));
     const send = async (message: object): Promise<void> => {
       if (writeProgress(response, message)) return;
       await once(response, "drain", { signal: stop.signal }).catch(() => undefined);

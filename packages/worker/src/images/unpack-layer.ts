@@ -6,10 +6,10 @@ import { promises as fs } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import type { WritePriority } from "@skein/common/disk-policy";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
+import type { WritePriority } from "@skein/common/disk-policy";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
-import { requireRoom } from "@skein/common/system/fs/disk-space";
+import { NoRoomError, requireRoom } from "@skein/common/system/fs/disk-space";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { tar } from "@skein/common/system/fs/tar";
 import { TAR_BLOCK_BYTES } from "@skein/common/system/fs/tar-entry";
@@ -143,6 +143,11 @@ async function extract(
     messages = listToolErrors(error).filter((line) => !line.includes("Removing leading"));
     const lines = messages.filter((line) => !DENIED_DEVICE.test(line) && !MISSING_LINK.test(line));
     const isHarmless = lines.length === 0 && messages.length > 0 && running.child.exitCode === 2;
+    // tar can fill a small reserve between two checks.
+    if (lines.some((line) => line.includes("No space left")))
+      diskError ??= new NoRoomError(
+        `the layer does not fit; free up space in ${dirname(directory)}`,
+      );
     if (diskError !== undefined || !isHarmless) throw diskError ?? toUnpackError(error, lines);
   } finally {
     clearInterval(watch);

@@ -256,22 +256,20 @@ function createWorker(
   });
 }
 
-function createApi(
-  context: NodeContext,
-  parts: Parts<
-    | "runtime"
-    | "content"
-    | "planes"
-    | "machine"
-    | "worker"
-    | "jobs"
-    | "standalone"
-    | "diagnosis"
-    | "recording"
-    | "defaults"
-  >,
-  { leave, bug }: WorkerProcess,
-) {
+type ApiParts = Parts<
+  | "runtime"
+  | "content"
+  | "planes"
+  | "machine"
+  | "worker"
+  | "jobs"
+  | "standalone"
+  | "diagnosis"
+  | "recording"
+  | "defaults"
+>;
+
+function createApi(context: NodeContext, parts: ApiParts, { leave, bug }: WorkerProcess) {
   const { stateDir, config, identity, clock, log, metrics } = context;
   const { runtime, content, planes, worker, standalone, diagnosis, recording, defaults } = parts;
   const metricsText = async (): Promise<string> => {

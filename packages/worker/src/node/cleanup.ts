@@ -56,7 +56,7 @@ function isLive(task: AgentTask): boolean {
   return !task.isTerminal() || task.desired() === "running";
 }
 
-/** For each service, the task with other files that was stopped last. A rollback needs its files. */
+/** For each service, the task with other files that was stopped last. A rollback needs them. */
 export function listPredecessors(tasks: readonly AgentTask[]): readonly AgentTask[] {
   const toFiles = (task: AgentTask) => [...listImages(task), ...listBundles(task)].join();
   const current = new Set(tasks.filter(isLive).map(toFiles));

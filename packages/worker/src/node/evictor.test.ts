@@ -85,7 +85,7 @@ describe("eviction", () => {
     expect(listPredecessors(tasks)).to.have.members([tasks[1]]);
   });
 
-  it("takes the oldest of the build cache, and nothing that a running build has touched", async () => {
+  it("takes the oldest of the build cache, and nothing that a build uses", async () => {
     const root = fs.mkdtempSync(join(tmpdir(), "skein-evict-"));
     const list = () => fs.readdirSync(join(root, "layers")).join("");
     try {

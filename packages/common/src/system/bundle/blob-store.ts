@@ -22,8 +22,6 @@ import { ImageError } from "../image/image-error.ts";
 import type { BlobInfo } from "./pack.ts";
 import { checkBundleArchive } from "./read-archive.ts";
 
-/** Disk space that a push must leave free on a manager, because a full disk stops the log. */
-export const BUNDLE_DISK_RESERVE_BYTES = 512 * 1024 * 1024;
 /**
  * A bundle push checks the free disk space each time it has written this many bytes, which is more
  * than one segment of the Raft log.

@@ -10,6 +10,7 @@ import {
   isContainerImage,
   parseImageReference,
 } from "@skein/common/image/reference";
+import { onceClosed } from "@skein/common/system/http/disconnect";
 import { errorReply, type Reply } from "@skein/common/system/http/reply";
 import { ImageError } from "@skein/common/system/image/image-error";
 import {
@@ -91,7 +92,7 @@ export async function prepareRequestImages(
   REFUSED_LOOKUPS.delete(response.req.socket);
   if (names.some((image) => normalize(image) === refused?.name)) return refused?.reply;
   const closed = new AbortController();
-  response.once("close", () => closed.abort());
+  onceClosed(response, () => closed.abort());
   const { signal } = closed;
   return keepClientWaiting(request, response, async () => {
     for (const image of names) {

@@ -104,7 +104,8 @@ export class AnonymousCopies {
   faults(): readonly MachineFault[] {
     if (this.#evicted.size === 0) return [];
     const mounts = new Set([...this.#evicted.values()].map(({ mount }) => mount));
-    const problem = `for lack of disk space, it deleted data that ended tasks left in ${[...mounts].join(", ")}`;
+    const names = [...mounts].join(", ");
+    const problem = `for lack of disk space, it deleted data that ended tasks left in ${names}`;
     const remedy =
       "keep data in named volumes, which are never evicted; this notice ends after a day";
     return [{ check: EVICTION_CHECK, problem: problem.slice(0, SHORT_TEXT_MAX), remedy }];
