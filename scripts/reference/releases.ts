@@ -124,6 +124,9 @@ export const RELEASES: readonly Release[] = [
     features: [
       "Trials of new versions",
       "the outcomes of revisions, and the return of a failed release",
+      "the eviction of images",
+      "updates that wait for their images",
+      "standbys that go with their volumes",
       "monitor periods that count from the entry into rotation",
       "reports of data that an ended task left behind",
     ],
