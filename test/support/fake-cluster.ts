@@ -28,6 +28,8 @@ import { logRequestSchema } from "@skein/common/wire/log-messages";
 import type { ApiBackend } from "@skein/manager/api/shell/backend";
 import { type ApiServer, serveApi } from "@skein/manager/api/shell/server";
 import { controllers } from "@skein/manager/leader/controllers";
+import { listPrefetchingNodes } from "@skein/manager/leader/orchestrator/prefetch";
+import { isUpdateRunning } from "@skein/manager/leader/orchestrator/update-config";
 import type { ReplicationError } from "@skein/manager/replication/errors";
 import type { UnavailablePort } from "@skein/manager/replication/shell/port-check";
 import type { Command, CommandEnvelope } from "@skein/manager/store/command";
@@ -377,6 +379,14 @@ export class FakeCluster {
   }
 
   #oblige(): void {
+    for (const service of this.store.view.services.list().filter(isUpdateRunning)) {
+      const { id: serviceId, specIndex } = service;
+      const items = listPrefetchingNodes(this.store.view, service).map(({ id }) => ({
+        nodeId: id,
+      }));
+      if (items.length > 0) this.apply({ kind: "report-prefetch", serviceId, specIndex, items });
+    }
+
     for (const task of this.store.view.tasks.list()) {
       const { desired, status } = task;
       if (task.nodeId === undefined || isTerminal(status.state)) continue;

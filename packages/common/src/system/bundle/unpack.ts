@@ -5,8 +5,8 @@
 import { promises as fs, type PathLike } from "node:fs";
 import { dirname, join } from "node:path";
 import type { WritePriority } from "../../disk-policy.ts";
-import { requireRoom } from "../fs/disk-space.ts";
 import { fail, type Result } from "../../result.ts";
+import { requireRoom } from "../fs/disk-space.ts";
 import { encodeFileName } from "../fs/file-names.ts";
 import type { BlobInfo } from "./pack.ts";
 import { readBundleArchive } from "./read-archive.ts";

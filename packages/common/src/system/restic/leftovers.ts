@@ -2,8 +2,8 @@
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Log } from "../../io/log.ts";
-import { readProcessStartTime } from "../process/process-stat.ts";
 import { removeTree } from "../fs/remove-tree.ts";
+import { readProcessStartTime } from "../process/process-stat.ts";
 
 /** Call it while no session uses `scratch`. One that begins after the call is not touched. */
 export async function removeResticSessions(scratch: string, log?: Log): Promise<void> {

@@ -236,6 +236,10 @@ describe("scheduler: machines that have joined a local cluster", () => {
     it("fails if only joined machines are left to try", () => {
       const state = update();
       state.change("web", { task: { constraints: ["node.id!=w1"] } });
+      state.settle();
+      const { id: serviceId, specIndex } = state.service("web");
+      const items = state.view.nodes.list().map(({ id }) => ({ nodeId: id }));
+      state.apply({ kind: "report-prefetch", serviceId, specIndex, items });
       runRejecting(state, "pi", "nuc");
       expect(state.service("web").updateStatus?.state).to.equal("paused");
     });
