@@ -132,7 +132,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         volume is removed, and the clock stops when its last file is gone. \`rm -rf\` deletes an
         equal tree. Meanwhile the leader gets a write and its worker a read, twice a second.
         Memory is the peak resident size above that at the start, without child processes: restic,
-        \`rm\`, and the one that takes 128 MB to derive the backup's key. An
+        \`rm\`, and the one that derives the backup's key. An
         election, or more than 30 MB, fails the run.`,
     },
     run: async (options) => (await import("./files.ts")).benchFiles(options),
