@@ -16,13 +16,13 @@ import * as materials from "./materials.ts";
 import { DEADLINE_MS, readBlocks } from "./site.ts";
 
 const ROOT = findPackageRoot();
-const [, MEMORY_MB = 0, DISK_GB = 0] = (
-  /(\d+) MB of memory and (\d+) GB of free disk/.exec(
+const [, MEMORY_GB = 0, DISK_GB = 0] = (
+  /(\d+) GB of memory and (\d+) GB of free disk/.exec(
     readFileSync(join(ROOT, "docs/operations/requirements.md"), "utf8"),
   ) ?? []
 ).map(Number);
 /** What a real server's kernel and system take, outside the limit. */
-const SYSTEM_MB = 64;
+const SYSTEM_MB = 200;
 /** Each build adds a layer that neither compresses nor repeats. */
 const LAYER_MB = 100;
 const BUILDS = (3 * DISK_GB * 1000) / LAYER_MB;
@@ -83,7 +83,7 @@ describe("the smallest server", function () {
     await hosts.make();
     const disk = await LoopDisk.create({ flushes: false, size: `${DISK_GB}G` });
     server = new Server("server", hosts, 1, disk);
-    countKills = await server.limitMemory((MEMORY_MB - SYSTEM_MB) * 2 ** 20);
+    countKills = await server.limitMemory((MEMORY_GB * 1024 - SYSTEM_MB) * 2 ** 20);
 
     const image = join(home, "postgres");
     materials.writePostgresFiles(image);
