@@ -13,13 +13,14 @@ import { afterFsyncDelay } from "./slow-disk.ts";
  * cache, so they sync after each write.
  */
 const SYNCED = process.platform === "linux";
+const SYNC_FLAG = SYNCED ? O_DSYNC : 0;
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 const FLAGS = {
   read: O_RDONLY,
   create: O_RDWR | O_CREAT | O_EXCL,
-  "create-synced": O_RDWR | O_CREAT | O_EXCL | (SYNCED ? O_DSYNC : 0),
+  "create-synced": O_RDWR | O_CREAT | O_EXCL | SYNC_FLAG,
   "read-write": O_RDWR,
-  "read-write-synced": O_RDWR | (SYNCED ? O_DSYNC : 0),
+  "read-write-synced": O_RDWR | SYNC_FLAG,
 } as const;
 /** Only the owner may read the state, because it holds keys and secrets. */
 const FILE_MODE = 0o600;
