@@ -13,8 +13,8 @@ import { afterFsyncDelay } from "./slow-disk.ts";
  * cache, so they sync after each write.
  */
 const SYNCED = process.platform === "linux";
-const SYNC_FLAG = SYNCED ? O_DSYNC : 0;
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
+const SYNC_FLAG = SYNCED ? O_DSYNC : 0;
 const FLAGS = {
   read: O_RDONLY,
   create: O_RDWR | O_CREAT | O_EXCL,
