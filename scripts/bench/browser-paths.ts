@@ -89,9 +89,14 @@ export async function startWebCluster(
 }
 
 /** `flags` are separated by spaces. Returns the published port. */
-export async function createWebService(cluster: LocalCluster, flags: string): Promise<number> {
+export async function createWebService(
+  cluster: LocalCluster,
+  flags: string,
+  { usesTls = true } = {},
+): Promise<number> {
   const port = await findFreePort();
-  const options = `${flags} -p ${port}:3000 --label skein.tls=site --stop-signal SIGKILL`;
+  const tls = usesTls ? " --label skein.tls=site" : "";
+  const options = `${flags} -p ${port}:3000${tls} --stop-signal SIGKILL`;
   await cluster.skein(
     ...["service", "create", ...options.split(" ")],
     ...["web:v1", "node", "-e", TASK, "3000", "0.0.0.0"],

@@ -39,6 +39,10 @@ export class CpuQuota {
     return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', procs];
   }
 
+  add(pid: number): void {
+    this.#write("cluster/cgroup.procs", pid);
+  }
+
   /** With a quota the group gets a high weight, so that other load does not take its share. */
   set(percent: number | undefined): void {
     const quotaUs = percent === undefined ? undefined : (PERIOD_US * percent) / 100;

@@ -1,4 +1,4 @@
-/** The benchmarks of large clusters. */
+/** The benchmarks of large loads and large clusters. */
 import type { Benchmarks } from "./benchmark.ts";
 
 const SCALE_METHOD = `
@@ -16,6 +16,21 @@ The address pool is a /13, because the default has no room to replace the tasks 
 `.trim();
 
 export const SCALE_BENCHMARKS: Benchmarks = {
+  shedding: {
+    measures: "Responses, memory and recovery of a published port at twice its capacity",
+    argument: { counts: "seconds", full: 60, short: 20 },
+    needs: ["root", "crun"],
+    page: {
+      title: "An overloaded port",
+      method: `
+        A worker has half a core, and its task returns 10 kB. The capacity is the rate with 32
+        open requests. Requests then arrive at twice that rate, with at most 6,400 open. HTTP/2
+        uses 64 connections with TLS. HTTP/1.1 opens a plain one whenever none is idle, and gives
+        up after 10 s. Afterwards the rate is
+        half the capacity, and recovery lasts until every request is served within 0.5 s.`,
+    },
+    run: async ({ rounds }) => (await import("./shedding.ts")).benchShedding(rounds),
+  },
   scale: {
     measures: "Three managers with many hosted nodes: joins, tasks, failures and an update",
     argument: { counts: "nodes", full: 1000, short: 250, max: 2000 },

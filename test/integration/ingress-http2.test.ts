@@ -7,7 +7,11 @@ import { connect } from "node:tls";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { parseTrafficMetrics } from "@skein/common/model/traffic";
 import { expect } from "chai";
-import { HTTP2_HEAD_BYTES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";
+import {
+  HTTP_QUEUE_SHORT,
+  HTTP_QUEUE_WAIT_MS_MAX,
+  HTTP2_HEAD_BYTES_MAX,
+} from "../../packages/worker/src/dataplane/http/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { until } from "../support/wait.ts";
 import { BASE_PORT, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
@@ -110,6 +114,35 @@ describe("ingress with HTTP/2", function () {
   }
 
   const readTraffic = async () => parseTrafficMetrics(await node(0).scrape()).tasks[0];
+
+  it("sheds new requests while many have waited too long, and serves those", async () => {
+    await publish([httpTask((_request, response) => response.end("ok"))]);
+    const url = `https://${node(0).address}:${port}`;
+    const sessions = Array.from({ length: 8 }, () =>
+      http2.connect(url, { rejectUnauthorized: false }),
+    );
+    await Promise.all(sessions.map((session) => once(session, "remoteSettings")));
+    await send({ ":path": "/" });
+
+    const flood = sessions.flatMap((session) =>
+      Array.from({ length: 100 }, () => collect(session.request({ ":path": "/" }))),
+    );
+    await Promise.all(sessions.map((session) => new Promise((done) => session.ping(done))));
+    node(0).skip(HTTP_QUEUE_WAIT_MS_MAX);
+    // On a slow machine, a part of the flood is shed instead of this one.
+    const outcomes = await Promise.all([...flood, send({ ":path": "/" })]);
+    const served = outcomes.filter(({ text }) => text === "ok").length;
+    const { headers = {} } = outcomes.find(({ text }) => text !== "ok") ?? {};
+    for (const session of sessions) session.close();
+
+    expect(headers).to.include({ ":status": 503, "retry-after": "1" });
+    expect(headers["skein-error"]).to.include("this node is overloaded");
+    expect(served).to.be.above(HTTP_QUEUE_SHORT);
+    expect(await node(0).scrape()).to.match(
+      new RegExp(`shed_requests_total\\S* ${801 - served}\n`),
+    );
+    expect((await send({ ":path": "/" })).text).to.equal("ok");
+  });
 
   it("counts responses and cancelled streams as evidence about the task", async () => {
     let isHeld = false;

@@ -20,3 +20,10 @@ export const HTTP_IDLE_MS = getLabelDefault("skein.ingress.idle-timeout");
 export const PROXY_HEADER_BYTES_MAX = 4096;
 /** Time for a trusted proxy to send its PROXY header. It covers a retransmission. */
 export const PROXY_HEADER_WITHIN_MS = 5000;
+
+/** Requests that wait for a busy node to start them. Each costs a few kilobytes, and its body. */
+export const HTTP_QUEUE_MAX = 10_000;
+/** A longer wait shows that the node is overloaded. */
+export const HTTP_QUEUE_WAIT_MS_MAX = 500;
+/** The queue of an overloaded node: enough to keep it busy. */
+export const HTTP_QUEUE_SHORT = 256;

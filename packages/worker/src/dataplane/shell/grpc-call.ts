@@ -95,6 +95,7 @@ export class GrpcCall implements BackendRequester {
   }
 
   begin(): void {
+    if (this.#isOver) return;
     const { head, server } = this.#request;
     const { location } = this.#context.answer(server.port, head, this.#origin) ?? {};
     // gRPC clients do not follow redirects.

@@ -280,7 +280,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     this.restartTimeout();
     const consumed = rest.length === 0 ? 0 : exchange.body(rest);
     this.#hold(bytesFrom(rest, consumed));
-    if (!exchange.isOver()) exchange.begin();
+    if (exchange.isOver()) return;
+
+    // A failed health check would move all of this node's load to the next one.
+    const { policy, shedder } = this.context;
+    if (policy.isHealthCheck(head)) exchange.begin();
+    else if (this.conn.isHttp2 !== true && shedder.shedsNext()) exchange.shed();
+    else shedder.add(exchange);
   }
 
   #reject(status: number, message: string): void {

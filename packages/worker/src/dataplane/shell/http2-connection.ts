@@ -22,6 +22,7 @@ import { GrpcCall } from "./grpc-call.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
+import { OVERLOADED_HEADERS } from "./load-shedder.ts";
 import type { TcpHandle } from "./raw-tcp.ts";
 
 /** Requests in progress on one connection. */
@@ -35,6 +36,9 @@ const HTTP2_STREAM_QUEUE_BYTES_MAX = 128 * 1024;
 const HTTP2_QUEUE_SHARED_BYTES = 1024 * 1024;
 /** Megabytes that one connection may buffer before it refuses new requests. */
 const HTTP2_SESSION_MEGABYTES_MAX = 32;
+
+/** Headers are half the cost of shedding. A 503 needs no date (RFC 9110, 6.6.1). */
+const SHED_OPTIONS = { endStream: true, sendDate: false };
 
 interface SecureHandle extends TcpHandle {
   /** The TCP handle below it. */
@@ -76,8 +80,8 @@ export class Http2Connection implements IngressClient {
     });
     this.#session.setLocalWindowSize(HTTP2_CONNECTION_WINDOW_BYTES);
     this.#session.on("error", () => this.shut());
-    this.#session.on("stream", (stream, _headers, _flags, raw: readonly string[] = []) =>
-      this.#begin(stream, raw),
+    this.#session.on("stream", (stream, headers, _flags, raw: readonly string[] = []) =>
+      this.#begin(stream, headers[":path"] ?? "", raw),
     );
     // The session ignores the client's end. HTTP/2 has no use for a half-closed connection.
     socket.once("end", () => this.shut());
@@ -140,12 +144,15 @@ export class Http2Connection implements IngressClient {
     this.#socket.resume();
   }
 
-  #begin(stream: ServerHttp2Stream, raw: readonly string[]): void {
+  #begin(stream: ServerHttp2Stream, target: string, raw: readonly string[]): void {
     const context = this.#context;
     // Every error is followed by "close".
     stream.on("error", ignoreError);
     if (stream.destroyed) return;
     this.#activeAt = context.now();
+    const isHealthCheck = context.policy.isHealthCheck({ target });
+    if (!isHealthCheck && context.shedder.shedsNext()) return this.#shed(stream);
+
     this.#open = this.#open.filter(isOpen);
     this.#open.push(stream);
     const request = translateRequest(raw, !stream.endAfterHeaders);
@@ -153,15 +160,21 @@ export class Http2Connection implements IngressClient {
       context.countBadRequest(400);
       return void stream.destroy(new Error("malformed request"));
     }
+
     const parsed = request.isGrpc ? parseRequestHeadText(request.text) : undefined;
-    if (parsed?.kind === "head" && !context.policy.isHealthCheck(parsed.head)) {
+    if (parsed?.kind === "head" && !isHealthCheck) {
       const ends = { server: this.server, peer: this.#peer };
-      return new GrpcCall(context, stream, { head: parsed.head, ...ends }).begin();
+      return context.shedder.add(new GrpcCall(context, stream, { head: parsed.head, ...ends }));
     }
     const share = HTTP2_QUEUE_SHARED_BYTES / this.#open.length;
     const queueBytesMax = Math.min(HTTP2_STREAM_QUEUE_BYTES_MAX, share);
     const conn = new Http2StreamConn(stream, request, { peer: this.#peer, queueBytesMax });
     new HttpConnection(context, conn, this.server).startText(`${request.text}\r\n`);
+  }
+
+  /** gRPC clients read this status as UNAVAILABLE. */
+  #shed(stream: ServerHttp2Stream): void {
+    if (!stream.closed) stream.respond(OVERLOADED_HEADERS, SHED_OPTIONS);
   }
 }
 

@@ -18,6 +18,7 @@ import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { AccessLogs } from "./access-logs.ts";
 import type { BodyBuffers } from "./body-buffer.ts";
 import type { Conn, TcpBackend } from "./conn.ts";
+import type { LoadShedder } from "./load-shedder.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { RequestGate } from "./request-gate.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
@@ -108,6 +109,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   /** True once another process owns the port. Connections close after their next response. */
   isRetired(server: ServerAddress): boolean;
   readonly evidence: RequestEvidence;
+  readonly shedder: LoadShedder;
   readonly gate: RequestGate;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */

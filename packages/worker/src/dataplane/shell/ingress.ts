@@ -23,6 +23,7 @@ import { type Conn, EMPTY, type TcpListener } from "./conn.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import type { IngressClient, IngressContext, IngressDeps } from "./ingress-context.ts";
+import { LoadShedder, OVERLOADED } from "./load-shedder.ts";
 import { ProxyHeaderReader } from "./proxy-header-reader.ts";
 import { RequestGate } from "./request-gate.ts";
 import { SharedRoundRobinCounter } from "./shared-counter.ts";
@@ -103,6 +104,10 @@ export class Ingress {
       choosesBySource: () => this.#bySource,
       isRetired: (server) => this.#isRetired || server.withdrawn?.at !== undefined,
       evidence: this.#evidence,
+      shedder: new LoadShedder(deps.clock, (requests) => {
+        deps.metrics.count("skein_ingress_shed_requests_total", requests);
+        this.policy.logAdvice(OVERLOADED, "");
+      }),
       gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
@@ -300,6 +305,7 @@ export class Ingress {
   }
 
   #accepted(server: ServerAddress, conn: Conn): void {
+    this.#context.shedder.accepted();
     if (!this.policy.expectsProxyHeader(server.port, conn))
       return this.#secure(server, conn, EMPTY);
     new ProxyHeaderReader(this.#context, conn, (header, early) =>

@@ -23,8 +23,8 @@ import { wrapDatagramStream } from "./packets.ts";
 import { StreamConn } from "./stream-conn.ts";
 import type { StreamDialer } from "./stream-dialer.ts";
 
-/** Idle connections kept per task for later requests. */
-const POOL_PER_TASK_MAX = 64;
+/** Idle connections kept per task for later requests. With fewer, a busy node keeps dialling. */
+const POOL_PER_TASK_MAX = 512;
 /** Idle time of a pooled connection: below the 5 s after which Node.js servers close theirs. */
 const POOL_IDLE_MS = 4000;
 /** A request that must not be sent twice only reuses a connection idle for less than this. */
