@@ -35,6 +35,19 @@ describe("an idle raft leader", () => {
     expect(nextRound(leader)).to.equal(100);
   });
 
+  it("wakes once a second without peers, and within 100 ms once it has one", () => {
+    const cluster = new TestCluster(["n1"]);
+    cluster.elect("n1");
+    cluster.advance(5000);
+    const leader = cluster.leader();
+    const sleepMs = (): number => (leader.raft.wakeAt() ?? 0) - leader.now;
+    leader.advance(sleepMs());
+    expect(sleepMs()).to.equal(1000);
+    const change = { kind: "add-learner", id: raftId("n2"), nodeId: "n2", address: "" } as const;
+    leader.step({ kind: "change", token: 1, change });
+    expect(sleepMs()).to.be.at.most(100);
+  });
+
   it("steps down one second after the last response", () => {
     const leader = idleLeader();
     leader.advance(999);

@@ -8,9 +8,10 @@
  *       began.
  *   H3. An idle leader sends heartbeats less often, but still within the shortest vote lease. A
  *       write, a late timer or an unanswered round brings back the usual interval.
+ *   H4. Without peers there is no lease to keep. A new peer brings back the usual interval.
  */
 import type { LogIndex, RaftId } from "@skein/common/ids";
-import { later } from "@skein/common/time";
+import { later, untilTickMs } from "@skein/common/time";
 import { postponeQuorumCheck } from "./check-quorum.ts";
 import type { PeerProgress } from "./progress.ts";
 import { becomeReplicate, isWindowFull, releaseOldestInflight } from "./progress.ts";
@@ -30,9 +31,8 @@ const RAFT_IDLE_HEARTBEAT_PERCENT = 175;
 export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   const rounds = wasQuiet(state, leader) ? leader.quiet.rounds + 1 : 0;
   leader.quiet = { rounds, last: state.log.last };
-  const percent = rounds < RAFT_IDLE_AFTER_ROUNDS ? 100 : RAFT_IDLE_HEARTBEAT_PERCENT; // H3
   leader.round += 1; // H2
-  leader.heartbeatAt = later(state.now, Math.floor((state.limits.heartbeatMs * percent) / 100));
+  leader.heartbeatAt = later(state.now, chooseIntervalMs(state, leader));
   postponeQuorumCheck(state, leader);
   for (const [id, peer] of leader.peers) sendHeartbeat(state, leader, { id, peer });
 }
@@ -82,6 +82,12 @@ export function receiveHeartbeatResponse(
   // an empty append at the end of the stream shows which.
   if (isWindowFull(peer, state.limits)) releaseOldestInflight(peer);
   sendEmptyAppend(state, from, peer);
+}
+
+function chooseIntervalMs({ now, limits }: RaftState, leader: LeaderRole): number {
+  if (leader.quiet.rounds < RAFT_IDLE_AFTER_ROUNDS) return limits.heartbeatMs;
+  if (leader.peers.size === 0) return untilTickMs(now, limits.electionTimeoutMsMax); // H4
+  return Math.floor((limits.heartbeatMs * RAFT_IDLE_HEARTBEAT_PERCENT) / 100); // H3
 }
 
 /** Whether the round that ends now had no write, no late timer and a response from every peer. */

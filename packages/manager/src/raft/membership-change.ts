@@ -16,6 +16,7 @@
  *       configuration.
  */
 import { compareIds, type RaftId } from "@skein/common/ids";
+import { later } from "@skein/common/time";
 import { encode } from "@skein/common/wire/codec";
 import { RAFT_MEMBERS_MAX } from "../limits.ts";
 import { hasQuorumContact } from "./check-quorum.ts";
@@ -76,6 +77,8 @@ export function syncPeersWithConfiguration(state: RaftState, leader: LeaderRole)
     if (id === state.id) continue;
     peers.set(id, leader.peers.get(id) ?? createProgress(before, undefined));
   }
+  const usualAt = later(state.now, state.limits.heartbeatMs);
+  if (leader.peers.size === 0 && leader.heartbeatAt > usualAt) leader.heartbeatAt = usualAt; // H4
   leader.peers = peers;
   leader.peersOf = configuration;
 }
