@@ -7,11 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { killProcess } from "@skein/common/system/process/kill";
+import { listChildPids } from "@skein/common/system/process/process-stat";
 import type { BridgedHosts } from "../../test/hosts/network.ts";
 import { ServerCgroups } from "../../test/support/server-cgroups.ts";
 import { BENCH_CGROUP } from "./isolation.ts";
 import { type PeerHost, PeerProcess } from "./peer-process.ts";
-import { listChildren, readProc } from "./usage.ts";
+import { readProc } from "./usage.ts";
 
 /** The shell stays as the namespace's first process, which has to reap orphans. */
 const INIT = `set -e
@@ -60,7 +61,7 @@ export class BenchMachine implements PeerHost {
 
   /** The server and all that it has started, without the machine's own first process. */
   listProcesses(): readonly number[] {
-    const below = (pid: number): number[] => listChildren(pid).flatMap((id) => [id, ...below(id)]);
+    const below = (pid: number): number[] => listChildPids(pid).flatMap((id) => [id, ...below(id)]);
     return below(must(this.#process?.pid, "a server")).slice(1);
   }
 

@@ -29,10 +29,6 @@ export function listProcessIds(): readonly number[] {
   return readdirSync("/proc").map(Number).filter(Number.isInteger);
 }
 
-export function listChildren(pid: number): readonly number[] {
-  return listProcessIds().filter((id) => readProc(`${id}/status`).includes(`\nPPid:\t${pid}\n`));
-}
-
 /** Empty if the process has ended. */
 export function readProc(path: string): string {
   try {
