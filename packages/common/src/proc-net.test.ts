@@ -1,6 +1,12 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { isListeningOn, isPastListenSockets, parseSocketInode, parseTcpTable } from "./proc-net.ts";
+import {
+  isListeningOn,
+  isPastListenSockets,
+  parseSocketInode,
+  parseTcpCounters,
+  parseTcpTable,
+} from "./proc-net.ts";
 
 const HEAD =
   "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout ino";
@@ -19,6 +25,20 @@ describe("sockets in /proc", () => {
       { address: "127.65.0.5", port: 3000, inode: 91, waiting: 0 },
       { address: "0.0.0.0", port: 8000, inode: 92, waiting: 0 },
     ]);
+  });
+
+  it("counts unconnected sockets, and stamps connections but not their traffic", () => {
+    const property = fc.property(fc.nat(), fc.nat(), fc.nat(), (ipv4, arrived, segments) => {
+      const sockstat = `sockets: used 9\nTCP: inuse ${ipv4} orphan 0 tw ${segments}\n`;
+      const snmp = `Tcp: 1 200 120000 -1 5 ${arrived} 6 7 2 ${segments} ${segments} 0 0 8 0\n`;
+      expect(parseTcpCounters(`${sockstat}TCP6: inuse 3\n${snmp}`)).to.deep.equal({
+        stamp: `9,${ipv4},3,${arrived},2,8`,
+        unconnected: ipv4 + 1,
+      });
+      expect(parseTcpCounters(sockstat + snmp)?.unconnected).to.equal(ipv4 - 2);
+      expect(parseTcpCounters(sockstat) ?? parseTcpCounters(snmp)).to.equal(undefined);
+    });
+    fc.assert(property);
   });
 
   const six: readonly (readonly [string, string])[] = [

@@ -85,6 +85,28 @@ export function isListeningOn(socket: TcpEndpoint, address: string, port: number
   return socket.address === address || socket.address === "0.0.0.0" || socket.address === "::";
 }
 
+export interface TcpCounters {
+  /** Changes when a connection opens, closes or is refused, but not with its traffic. */
+  readonly stamp: string;
+  /** The sockets that are not established: listeners, and connections that open or close. */
+  readonly unconnected: number;
+}
+
+/** Captures PassiveOpens, CurrEstab and OutRsts, which count IPv6 too. */
+const SNMP_TCP = /\nTcp:(?: -?\d+){5} (\d+) \d+ \d+ (\d+)(?: \d+){4} (\d+)/;
+
+/** Takes `sockstat`, `sockstat6` and `snmp`, joined. A host without IPv6 lacks the second. */
+export function parseTcpCounters(text: string): TcpCounters | undefined {
+  const [, all, ipv4] = /^sockets: used (\d+)\nTCP: inuse (\d+)/.exec(text) ?? [];
+  const [, ipv6 = "0"] = /\nTCP6: inuse (\d+)/.exec(text) ?? [];
+  const [, arrived, established, resets] = SNMP_TCP.exec(text) ?? [];
+  if (ipv4 === undefined || established === undefined) return undefined;
+  return {
+    stamp: [all, ipv4, ipv6, arrived, established, resets].join(),
+    unconnected: Number(ipv4) + Number(ipv6) - Number(established),
+  };
+}
+
 /** Inode of a /proc/<pid>/fd link such as "socket:[12345]". */
 export function parseSocketInode(link: string): number | undefined {
   const found = /^socket:\[(\d+)\]$/.exec(link)?.[1];

@@ -4,21 +4,20 @@
  * whether such a socket accepts IPv4.
  */
 
-import { readdir, readFile, readlink } from "node:fs/promises";
 import type { TaskId } from "@skein/common/ids";
-import { parseSocketInode, type TcpEndpoint } from "@skein/common/proc-net";
-import { type ProcessStat, parsePids, parseProcessStat, selectPids } from "@skein/common/proc-stat";
+import type { TcpEndpoint } from "@skein/common/proc-net";
+import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { isFreezeRequested, listFreezerGroups } from "../../engine/limits/freezer.ts";
-import { type ListenSocket, type ListenSocketScan, listGroupProcesses } from "../listeners.ts";
+import type { ListenSocket, ListenSocketScan } from "../listeners.ts";
 import type { PortProbe, ProbeResult } from "../probe.ts";
 import type { PortProbeReading } from "../target-port.ts";
 import type { TcpBackend } from "./conn.ts";
-import { SocketTables } from "./proc-sockets.ts";
+import type { SocketTables } from "./proc-sockets.ts";
+import { findHeldSockets, listDescendants, listProcessGroup } from "./socket-holders.ts";
+import { getSocketTables } from "./socket-table-cache.ts";
 
 /** Timeout of a probe's connection, where a probe has to connect. */
 const PROBE_TIMEOUT_MS = 1000;
-/** Processes of one task whose sockets are inspected. */
-const TASK_PROCESSES_MAX = 256;
 
 /** The processes that hold a task's sockets on one port. */
 interface Holders {
@@ -46,8 +45,6 @@ type ProcessesState = "running" | "stopped" | "ended";
 export class PortProbes {
   readonly #connect: TcpBackend["connect"];
   readonly #proc: string;
-  /** By namespace directory. Probes that begin in the same turn share these. */
-  readonly #tables = new Map<string, SocketTables>();
   readonly #holders = new Map<TaskId, Map<number, Holders>>();
 
   /** `proc` is where the socket tables are. */
@@ -57,28 +54,20 @@ export class PortProbes {
   }
 
   async run(probe: PortProbe): Promise<ProbeResult> {
-    const { taskId } = probe;
-    const tables = this.#getTables(probe);
+    const { taskId, address, pid } = probe;
     if (!this.#holders.has(taskId)) this.#holders.set(taskId, new Map());
+    // A task with a loopback address is in the node's own namespace.
+    const tables = await getSocketTables(address.startsWith("127.") ? "self" : pid, this.#proc);
     const processes = new TaskProcesses(probe, tables);
     const ports = await Promise.all(
       probe.ports.map((port) => this.#read(probe, port, { tables, processes })),
     );
-    const found = probe.inspect ? await findListeners(probe.pid, tables) : undefined;
+    const found = probe.inspect ? await findListeners(pid, tables) : undefined;
     return { taskId, ports, stopped: ports.some(({ stopped }) => stopped), found };
   }
 
   forget(taskId: TaskId): void {
     this.#holders.delete(taskId);
-  }
-
-  #getTables({ address, pid }: PortProbe): SocketTables {
-    // A task with a loopback address is in the node's own namespace.
-    const directory = `${this.#proc}/${address.startsWith("127.") ? "self" : pid}/net`;
-    if (this.#tables.size === 0) queueMicrotask(() => this.#tables.clear());
-    const tables = this.#tables.get(directory) ?? new SocketTables(directory);
-    this.#tables.set(directory, tables);
-    return tables;
   }
 
   async #read(
@@ -127,7 +116,7 @@ export class PortProbes {
     const cached = byPort?.get(port);
     const known = cached?.sockets === key ? cached : { processes: [], searches: 0 };
     if (known.processes.length > 0) {
-      const state = await task.readState(known.processes);
+      const state = task.readState(known.processes);
       if (state !== "ended") return state;
     } else if (known.searches >= FOREIGN_SEARCHES) return "foreign";
     const processes = await task.findHolders(sockets);
@@ -170,7 +159,7 @@ async function findPortSockets(
 class TaskProcesses {
   readonly #probe: PortProbe;
   readonly #tables: SocketTables;
-  readonly #states = new Map<string, Promise<ProcessesState>>();
+  readonly #states = new Map<string, ProcessesState>();
   #descendants: Promise<SocketHolders> | undefined;
   #group: Promise<SocketHolders> | undefined;
 
@@ -196,7 +185,7 @@ class TaskProcesses {
     return select(await this.#group);
   }
 
-  readState(processes: readonly number[]): Promise<ProcessesState> {
+  readState(processes: readonly number[]): ProcessesState {
     const state = this.#states.get(processes.join()) ?? readProcessesState(processes);
     this.#states.set(processes.join(), state);
     return state;
@@ -223,29 +212,6 @@ async function findListeners(pid: number, tables: SocketTables): Promise<ListenS
   return holders && sockets.filter(({ inode }) => holders.has(inode));
 }
 
-/** `pid` and its descendants. This is cheap, but misses a process whose parent has exited. */
-async function listDescendants(pid: number): Promise<readonly number[]> {
-  const found = new Set([pid]);
-  for (const parent of found) {
-    if (found.size >= TASK_PROCESSES_MAX) break;
-    for (const thread of await readdir(`/proc/${parent}/task`).catch(() => [])) {
-      const children = await readOrEmpty(`/proc/${parent}/task/${thread}/children`);
-      for (const child of parsePids(children)) found.add(child);
-    }
-  }
-  return [...found].slice(0, TASK_PROCESSES_MAX);
-}
-
-/** The group that `pid` leads, and all its descendants. This reads every process of the machine. */
-async function listProcessGroup(pid: number): Promise<readonly number[]> {
-  const all: ProcessStat[] = [];
-  for (const other of selectPids(await readdir("/proc").catch(() => []))) {
-    const row = parseProcessStat(await readOrEmpty(`/proc/${other}/stat`));
-    if (row !== undefined) all.push(row);
-  }
-  return listGroupProcesses(all, pid).slice(0, TASK_PROCESSES_MAX);
-}
-
 /**
  * The holders among `processes` of each socket that has any. Undefined if there is no process, or
  * if one belongs to another user.
@@ -256,45 +222,20 @@ async function findSocketHolders(
 ): Promise<SocketHolders> {
   const holders = new Map<number, number[]>();
   for (const pid of processes) {
-    const held = await listHeldSockets(pid, inodes);
+    const held = await findHeldSockets(pid, inodes);
     if (held === undefined) return undefined;
-    for (const inode of held) holders.set(inode, [...(holders.get(inode) ?? []), pid]);
+    for (const inode of held.keys()) holders.set(inode, [...(holders.get(inode) ?? []), pid]);
   }
   return processes.length === 0 ? undefined : holders;
 }
 
 /** `running` if one of the processes can run. Otherwise `ended` if one has exited. */
-async function readProcessesState(processes: readonly number[]): Promise<ProcessesState> {
+function readProcessesState(processes: readonly number[]): ProcessesState {
   let hasEnded = false;
   for (const pid of processes) {
-    const state = parseProcessStat(await readOrEmpty(`/proc/${pid}/stat`))?.state;
+    const state = readProcessStat(pid)?.state;
     if (state === undefined || state === "Z") hasEnded = true;
     else if (state !== "T") return "running";
   }
   return hasEnded ? "ended" : "stopped";
-}
-
-/** Which of `inodes` the process holds. Empty if it just ended, undefined if access is denied. */
-async function listHeldSockets(
-  pid: number,
-  inodes: ReadonlySet<number>,
-): Promise<ReadonlySet<number> | undefined> {
-  const held = new Set<number>();
-  try {
-    const descriptors = (await readdir(`/proc/${pid}/fd`)).map(Number);
-    // Listening sockets are opened early, so most of a server's connections need not be read.
-    for (const fd of descriptors.toSorted((a, b) => a - b)) {
-      const inode = parseSocketInode(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => ""));
-      if (inode !== undefined && inodes.has(inode)) held.add(inode);
-      if (held.size === inodes.size) break;
-    }
-    return held;
-  } catch (error) {
-    const denied = error instanceof Error && "code" in error && error.code === "EACCES";
-    return denied ? undefined : held;
-  }
-}
-
-function readOrEmpty(path: string): Promise<string> {
-  return readFile(path, "latin1").catch(() => "");
 }

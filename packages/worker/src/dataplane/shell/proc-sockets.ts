@@ -1,11 +1,12 @@
 /** The TCP socket tables of a network namespace, from /proc (Linux). */
-import { type FileHandle, open, readFile } from "node:fs/promises";
+import { type FileHandle, open } from "node:fs/promises";
 import {
   isListeningOn,
   isPastListenSockets,
   parseTcpTable,
   type TcpRow,
 } from "@skein/common/proc-net";
+import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { ListenSocket } from "../listeners.ts";
 
 /** Bytes of a socket table (150 per socket) that a probe reads to find queued connections. */
@@ -65,7 +66,7 @@ export class SocketTables {
     // To list even an empty table, the kernel walks the host's whole hash of connections, which
     // takes milliseconds. Its count of the namespace's sockets is cheap.
     const counts = `${this.#directory}/${table === "tcp" ? "sockstat" : "sockstat6"}`;
-    if (/^TCP6?: inuse 0\b/m.test(await readFile(counts, "latin1").catch(() => ""))) return "";
+    if (/^TCP6?: inuse 0\b/m.test(readProcOrEmpty(counts))) return "";
     let file: FileHandle | undefined;
     try {
       file = await open(`${this.#directory}/${table}`, "r");
@@ -82,27 +83,4 @@ export class SocketTables {
       await file?.close();
     }
   }
-}
-
-/** Listening ports by address in this process's network namespace. Undefined if unreadable. */
-export async function listPortsByAddress(
-  addresses: ReadonlySet<string>,
-): Promise<ReadonlyMap<string, readonly number[]> | undefined> {
-  const sockets = await new SocketTables("/proc/self/net").listening("tcp");
-  if (sockets === undefined) return undefined;
-  const found = new Map<string, number[]>();
-  for (const { address, port } of sockets) {
-    if (!addresses.has(address)) continue;
-    const ports = found.get(address);
-    if (ports === undefined) found.set(address, [port]);
-    else ports.push(port);
-  }
-  return found;
-}
-
-/** Ports that others can reach in the network namespace of the process. */
-export async function listPortsInNamespace(pid: number): Promise<readonly number[]> {
-  const sockets = (await new SocketTables(`/proc/${pid}/net`).allListening()) ?? [];
-  const inner = /^(127\.|::1$)/;
-  return sockets.filter(({ address }) => !inner.test(address)).map(({ port }) => port);
 }
