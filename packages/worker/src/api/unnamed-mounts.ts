@@ -1,4 +1,5 @@
 /** Finds the bind mounts and anonymous volumes that hold data (docs/internals/volumes.md). */
+import { lstatSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { serviceId } from "@skein/common/ids";
@@ -20,6 +21,8 @@ import type { ContainerDeps, ContainerTask } from "./deps.ts";
 const POLL_MS = 2000;
 /** The pause after a search, for each file that it read. A large tree is so searched seldom. */
 const FILE_PAUSE_MS = 200;
+/** A volume with at most this many paths is searched again only after one of them has changed. */
+const STAMPED_PATHS_MAX = 16;
 
 export interface WatchedMount {
   readonly mount: UnnamedMount;
@@ -28,6 +31,8 @@ export interface WatchedMount {
   readonly filledAt: number;
   searchAt: number;
   hasData?: boolean;
+  /** What the last search read, if that was little, and the stamp from before it. */
+  searched?: { readonly paths: readonly string[]; readonly stamp: string | undefined } | undefined;
 }
 
 const known = new WeakMap<ContainerTask, readonly WatchedMount[]>();
@@ -68,13 +73,42 @@ async function readMounts(deps: ContainerDeps, { taskId }: ContainerTask): Promi
   return [...own, ...(image ? listImageVolumes(image, mounts) : []).map(watchAnonymous)];
 }
 
-export function searchMount(watched: WatchedMount): Promise<boolean> {
+export async function searchMount(watched: WatchedMount): Promise<boolean> {
+  const stamp = readStamp(watched);
+  const paths = [watched.path];
+  const onFile = (path: string): void => {
+    watched.searchAt += FILE_PAUSE_MS;
+    if (paths.length <= STAMPED_PATHS_MAX) paths.push(path);
+  };
   watched.searchAt = performance.now();
-  const onFile = () => (watched.searchAt += FILE_PAUSE_MS);
-  // A directory that a container has closed to this user counts as filled.
-  return containsData(watched.path, watched.filledAt, onFile).catch(
-    ({ code }: NodeJS.ErrnoException) => code === "EACCES",
-  );
+  watched.searched = undefined;
+
+  try {
+    if (await containsData(watched.path, watched.filledAt, onFile)) return true;
+  } catch (error) {
+    // A directory that a container has closed to this user counts as filled.
+    return error instanceof Error && "code" in error && error.code === "EACCES";
+  }
+
+  // A stamp is read synchronously, and a bind mount may be on a server that hangs.
+  const isBind = watched.filledAt === 0;
+  if (!isBind && paths.length <= STAMPED_PATHS_MAX) watched.searched = { paths, stamp };
+  return false;
+}
+
+export function isSearchDue(watched: WatchedMount): boolean {
+  if (performance.now() < watched.searchAt) return false;
+  const stamp = readStamp(watched);
+  return stamp === undefined || stamp !== watched.searched?.stamp;
+}
+
+function readStamp({ searched }: WatchedMount): string | undefined {
+  try {
+    const files = searched?.paths.map((path) => lstatSync(path));
+    return files?.map(({ ctimeMs, size }) => `${ctimeMs} ${size}`).join();
+  } catch {
+    return undefined;
+  }
 }
 
 export type MountReport = Pick<NodeDescription, "mounts" | "retiredMounts">;
@@ -89,7 +123,7 @@ export function watchUnnamedMounts(
   const poll = async (): Promise<void> => {
     const found = new Map<string, UnnamedMount>();
     for (const one of await listUnnamedMounts(deps)) {
-      one.hasData ||= one.searchAt <= performance.now() && (await searchMount(one));
+      one.hasData ||= isSearchDue(one) && (await searchMount(one));
       if (one.hasData) found.set(JSON.stringify(one.mount), one.mount);
     }
     if (isStopped) return;

@@ -11,6 +11,7 @@ import {
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { killProcess } from "@skein/common/system/process/kill";
 import type { Worker } from "../agent/worker.ts";
+import { startPoller } from "../logs/shell/poller.ts";
 import type { NodeContext } from "./context.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import { HOST_POLL_MS } from "./host-watcher.ts";
@@ -42,7 +43,7 @@ export async function watchRemoval({
   const { stateDir, config, log, status } = context;
   const check = async (): Promise<void> => {
     if (!status.isRemoved && !isMarkedRemoved(stateDir)) return;
-    clearInterval(timer);
+    poller.close();
     const reason = explainRemoval(config);
     log.write("error", "manager stopped", { reason });
 
@@ -55,7 +56,7 @@ export async function watchRemoval({
     await api.close();
     await api.serve(reason);
   };
-  const timer = setInterval(() => void check(), HOST_POLL_MS);
+  const poller = startPoller(() => HOST_POLL_MS, check);
   await check();
-  return () => clearInterval(timer);
+  return () => poller.close();
 }

@@ -115,7 +115,10 @@ export class ListenAddressWatcher {
     if (resolvePublishAddresses(this.#setting, config).join() === PUBLISH_ADVERTISED) return;
     this.#timer = clock.after(untilTickMs(clock.now(), ADDRESS_POLL_MS), () => {
       this.#timer = undefined;
-      this.#refresh();
+      if (!this.#hasPorts) return;
+      const before = JSON.stringify(this.#interfaces);
+      this.#poll();
+      if (JSON.stringify(this.#interfaces) !== before) this.#refresh();
     });
   }
 }

@@ -61,13 +61,13 @@ export async function inspectEndedVolume(
 export async function containsData(
   root: string,
   filledAt: number,
-  onFile?: () => void,
+  onFile?: (path: string) => void,
 ): Promise<boolean> {
   const { birthtimeMs: createdAt } = await fs.stat(root);
   const search = async (directory: string): Promise<boolean> => {
     for await (const { name } of await fs.opendir(directory)) {
-      onFile?.();
       const path = join(directory, name);
+      onFile?.(path);
       const file = await fs.lstat(path);
       const isNew = file.mtimeMs >= createdAt || file.birthtimeMs >= filledAt;
       if (file.isFile() && file.size > 0 && isNew) return true;
