@@ -111,7 +111,7 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         containerd, the shims and the port proxies. Skein has a copy of Node.js to itself, so PSS
         includes all of its pages. The disk excludes the programs.
 
-        CPU time is measured in windows of 10 s, and includes child processes that have ended. Unlike
+        CPU time is measured in windows of 10 s, and includes children that have ended. Unlike
         Swarm, Skein checks each container's port every second. Meanwhile three more managers run 0,
         10 and 50 replicas of the web server, with an overlay network and a published port.`,
     },

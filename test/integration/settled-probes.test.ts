@@ -6,7 +6,7 @@ import { taskId } from "@skein/common/ids";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { ProbeResult } from "@skein/worker/dataplane/probe";
 import { PortProbes } from "@skein/worker/dataplane/shell/port-probes";
-import { getSocketTables } from "@skein/worker/dataplane/shell/socket-table-cache";
+import { getSocketTables } from "@skein/worker/dataplane/shell/socket-cache";
 import { expect } from "chai";
 import { NOBODY } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";
