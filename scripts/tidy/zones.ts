@@ -51,9 +51,12 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "loopback/node-addresses",
     "loopback/vip-table",
     "rootless/egress-dials",
+    "rootless/flow-queue",
     "rootless/frame",
     "rootless/frame-links",
+    "rootless/frame-sender",
     "rootless/packet",
+    "rootless/send-window",
     "kernel/*",
   ],
   "worker/standalone": [

@@ -6,13 +6,13 @@ import { EGRESS_HOST, tunnelMac } from "../kernel/names.ts";
 import { readFrameDestination, readFrameSource, toInnerAddress } from "./frame.ts";
 import {
   FRAMES_IDLE_MS,
-  FRAMES_QUEUE_BYTES_MAX,
   FRAMES_RETRY_MS,
   FRAMES_WAITING_MAX,
   type FrameDropReason,
   TunnelLinks,
   type TunnelPeer,
 } from "./frame-links.ts";
+import { FRAMES_QUEUE_BYTES_MAX } from "./frame-sender.ts";
 
 const HERE = toInnerAddress("127.0.1.1");
 const THERE = toInnerAddress("127.0.1.2");
@@ -45,7 +45,8 @@ describe("frames between machines", () => {
   const link: Link = {
     peer: peer("there"),
     remote: "",
-    send: (bytes) => sent.push(bytes) > 0,
+    // This peer ignores marks, as one of an earlier release does.
+    send: (bytes) => bytes.length === 1 || sent.push(bytes) > 0,
     queuedBytes: () => queued,
     pause: () => undefined,
     resume: () => undefined,

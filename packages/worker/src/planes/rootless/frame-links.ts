@@ -14,11 +14,10 @@ import { listAddressedTasks, type ServiceRoute } from "@skein/common/model/route
 import { parseNodeHost } from "@skein/common/relay/node-address";
 import { EGRESS_HOST } from "../kernel/names.ts";
 import { readFrameDestination, readFrameSource, toInnerAddress } from "./frame.ts";
+import { FrameSender } from "./frame-sender.ts";
 
 /** A link that tunnels packets to another host is closed after being idle this long. */
 export const FRAMES_IDLE_MS = 120_000;
-/** Bytes of tunnelled packets queued for one host. More are dropped, which slows senders. */
-export const FRAMES_QUEUE_BYTES_MAX = 2 * 1024 * 1024;
 /** Tunnelled packets queued while a link is being dialled. They are the first of connections. */
 export const FRAMES_WAITING_MAX = 64;
 /** Pause after a host could not be reached; frames for it are dropped meanwhile. */
@@ -81,7 +80,7 @@ export class TunnelLinks {
     const known = this.#links.get(host);
     const link = known === undefined || known.canRedial(now) ? this.#dial(host) : known;
     if (link === undefined) this.#deps.dropped("no-way");
-    else if (!link.send(frame, now)) this.#deps.dropped("full");
+    else link.send(frame, now);
   }
 
   /** Accepts a peer's link for the frames of `host`. Returns a string with the reason to refuse. */
@@ -135,6 +134,8 @@ export class TunnelLinks {
 
   #createLink(host: string, nodeId: NodeId, replaced?: FrameLink): FrameLink {
     const link: FrameLink = new FrameLink(nodeId, {
+      now: () => this.#deps.now(),
+      dropped: () => this.#deps.dropped("full"),
       // If both ends dialled at once, send on the newer link and receive on both.
       opened: () => {
         link.usedAt = this.#deps.now();
@@ -152,7 +153,6 @@ export class TunnelLinks {
         for (const [other, to] of this.#open) if (to === host) this.#links.set(host, other);
       },
       message: (frame) => {
-        link.usedAt = this.#deps.now();
         if (readFrameSource(frame) === host)
           this.#deps.deliver(frame); // F1
         else this.#deps.dropped("foreign");
@@ -167,7 +167,9 @@ export function toInnerHost(dataAddress: string): string {
   return toInnerAddress(parseNodeHost(dataAddress));
 }
 
-interface FrameLinkEvents {
+interface FrameLinkDeps {
+  now(): number;
+  dropped(): void;
   opened(): void;
   message(frame: Uint8Array): void;
   closed(): void;
@@ -178,13 +180,14 @@ class FrameLink implements LinkReceiver {
   usedAt = 0;
   replaceableAt = 0;
   closedAt: number | undefined;
-  readonly #events: FrameLinkEvents;
+  readonly #deps: FrameLinkDeps;
   #waiting: Uint8Array[] = [];
   #link: Link | undefined;
+  #sender: FrameSender | undefined;
 
-  constructor(nodeId: NodeId, events: FrameLinkEvents) {
+  constructor(nodeId: NodeId, deps: FrameLinkDeps) {
     this.nodeId = nodeId;
-    this.#events = events;
+    this.#deps = deps;
   }
 
   /**
@@ -195,13 +198,13 @@ class FrameLink implements LinkReceiver {
     return this.#link !== undefined || now - this.closedAt >= FRAMES_RETRY_MS;
   }
 
-  send(frame: Uint8Array, now: number): boolean {
+  send(frame: Uint8Array, now: number): void {
     this.usedAt = now;
-    if (this.closedAt !== undefined) return false;
-    if (this.#link !== undefined) {
-      return this.#link.queuedBytes() < FRAMES_QUEUE_BYTES_MAX && this.#link.send(frame);
-    }
-    return this.#waiting.length < FRAMES_WAITING_MAX && this.#waiting.push(frame) > 0; // F2
+    if (this.#sender !== undefined) return this.#sender.send(frame, now);
+
+    const canWait = this.closedAt === undefined && this.#waiting.length < FRAMES_WAITING_MAX; // F2
+    if (canWait) this.#waiting.push(frame);
+    else this.#deps.dropped();
   }
 
   probe(): number {
@@ -213,17 +216,21 @@ class FrameLink implements LinkReceiver {
   }
 
   opened(link: Link): void {
+    const now = this.#deps.now();
     this.#link = link;
-    this.#events.opened();
-    for (const frame of this.#waiting.splice(0)) link.send(frame);
+    this.#sender = new FrameSender(link, this.#deps.dropped, now);
+    this.#deps.opened();
+    for (const frame of this.#waiting.splice(0)) this.send(frame, now);
   }
 
   message(frame: Uint8Array): void {
-    this.#events.message(frame);
+    this.usedAt = this.#deps.now();
+    if (!this.#sender?.maybeReceive(frame, this.usedAt)) this.#deps.message(frame);
   }
 
   closed(): void {
     this.#waiting = [];
-    this.#events.closed();
+    this.#sender = undefined;
+    this.#deps.closed();
   }
 }

@@ -37,6 +37,8 @@ const ICMP_BYTES = 8;
 /** An ICMP error quotes the IP header and this much of what follows it. */
 const QUOTED_BYTES = 8;
 const IPV4 = 0x08_00;
+const IPV6 = 0x86_dd;
+const IPV6_BYTES = 40;
 const ICMP = 1;
 const TCP = 6;
 const UDP = 17;
@@ -47,6 +49,8 @@ const SYN = 2;
 const RST = 4;
 const ACK = 16;
 const DESTINATION_UNREACHABLE = 3;
+/** Bounds the flows that a queue tells apart. Those with the same hash share their turns. */
+const FLOW_HASH_BITS = 10;
 
 /** Returns undefined unless the frame holds a whole, unfragmented UDP datagram over IPv4. */
 export function decodeDatagramFrame(frame: Uint8Array): Datagram | undefined {
@@ -115,6 +119,23 @@ export function encodeUnreachableFrame(
   message.set(quoted, ICMP_BYTES);
   toView(message).setUint16(2, checksum(message));
   return frame;
+}
+
+/** Hashes the addresses of an IPv4 or IPv6 packet, and its ports if it has any. */
+export function hashFlow(frame: Uint8Array): number {
+  if (frame.length < IP_AT + IP_BYTES) return 0;
+  const view = toView(frame);
+  const isIpv6 = view.getUint16(TYPE_AT) === IPV6;
+  const protocol = view.getUint8(IP_AT + (isIpv6 ? 6 : 9));
+  const isFragment = !isIpv6 && (view.getUint16(IP_AT + 6) & FRAGMENT) !== 0;
+  const portBytes = (protocol === TCP || protocol === UDP) && !isFragment ? 4 : 0;
+
+  // The addresses end the header, and the ports follow it.
+  const packet = frame.subarray(IP_AT);
+  const headerBytes = isIpv6 ? IPV6_BYTES : readHeaderBytes(packet);
+  const key = packet.subarray(isIpv6 ? 8 : 12, headerBytes + portBytes);
+  const hash = key.reduce((sum, byte) => Math.imul(sum ^ byte, 0x9e_37_79_b1), protocol);
+  return hash >>> (32 - FLOW_HASH_BITS);
 }
 
 export function formatSocketAddress({ address, port }: SocketAddress): string {
