@@ -34,6 +34,16 @@ own networks on two nodes. The nodes are network namespaces on one machine, so t
 rate. The planes take turns of two seconds. The loopback plane is the default, and runs in a thread
 of the worker here. It and the rootless plane encrypt this traffic. The kernel plane does not.`;
 
+const QUERIES_METHOD = `\`pgbench -S\` reads single rows from PostgreSQL, on the nodes of the
+previous section. The paths take turns of one second, after a warm-up. Two bare Node.js relays show
+the limit of the runtime: they pipe the bytes over the database's own loopback, with TLS between
+them. A real network adds its round trip to each query.`;
+
+const LOSSY_METHOD = `Two nodes on the default plane have a round trip of 80 ms, lose 0.2% of their
+packets, and use CUBIC. curl downloads for ten seconds, while another curl fetches a few bytes, each
+time on a new connection. Both run between two tasks, and in turn between the two hosts. There
+each download gains from a new connection's slow start, while the link between nodes stays open.`;
+
 export const NETWORK_BENCHMARKS: Benchmarks = {
   browser: {
     measures: "HTTP/2 over TLS to a container on this node and another, beside HAProxy and Caddy",
@@ -68,5 +78,19 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     needs: ["root", "iperf3"],
     page: { title: "Networks", method: OVERLAY_METHOD },
     run: async ({ rounds }) => (await import("./overlay.ts")).benchOverlay(rounds),
+  },
+  queries: {
+    measures: "PostgreSQL queries between tasks, beside the kernel plane and bare Node.js relays",
+    argument: { counts: "rounds", full: 9, short: 5, max: 15 },
+    needs: ["root", "pgbench"],
+    page: { title: "Database queries", method: QUERIES_METHOD },
+    run: async ({ rounds }) => (await import("./queries.ts")).benchQueries(rounds),
+  },
+  "lossy-path": {
+    measures: "A small request beside a download between distant nodes, and outside the overlay",
+    argument: { counts: "rounds", full: 9, short: 4, max: 15 },
+    needs: ["root", "socat", "curl"],
+    page: { title: "A lossy path", method: LOSSY_METHOD },
+    run: async ({ rounds }) => (await import("./lossy-path.ts")).benchLossyPath(rounds),
   },
 };

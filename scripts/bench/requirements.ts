@@ -7,6 +7,7 @@ const PROGRAMS = {
   caddy: ["caddy", "version"],
   containerd: ["containerd", "--version"],
   crun: ["crun", "--version"],
+  curl: ["curl", "--version"],
   docker: ["docker.io", "--version"],
   "docker-registry": ["docker-registry", "--version"],
   dockerd: ["docker.io", "--version"],
@@ -15,8 +16,10 @@ const PROGRAMS = {
   haproxy: ["haproxy", "-v"],
   iperf3: ["iperf3", "--version"],
   iptables: ["iptables", "--version"],
+  pgbench: ["postgresql", "--version"],
   restic: ["restic", "version"],
   runc: ["runc", "--version"],
+  socat: ["socat", "-V"],
   wrk: ["wrk", "--version"],
 } as const;
 
