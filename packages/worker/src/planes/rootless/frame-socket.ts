@@ -9,6 +9,8 @@ import type { BindAddress } from "./socket-broker.ts";
 
 /** Socket buffer for frames that arrive while the thread is busy. The kernel may grant less. */
 const FRAMES_SOCKET_BYTES = 4 * 1024 * 1024;
+/** Frames reach the metrics this much later, because an update in each turn slows a query. */
+const COUNT_DELAY_MS = 100;
 /** Loopback address inside the tasks' network. */
 const INNER_LOOPBACK = "127.0.0.1";
 
@@ -26,6 +28,7 @@ export class FrameSocket {
   readonly #options: FrameSocketOptions;
   #socket: Socket | undefined;
   #isClosed = false;
+  readonly #uncounted = { in: 0, out: 0 };
 
   constructor(options: FrameSocketOptions) {
     this.#options = options;
@@ -42,15 +45,26 @@ export class FrameSocket {
   }
 
   readonly deliver = batchPerTurn<Uint8Array>((frames) => {
-    this.#options.metrics.count("skein_frames_total", frames.length, { direction: "in" });
+    this.#count("in", frames.length);
     for (const frame of frames) this.#socket?.send(frame, this.#options.port, INNER_LOOPBACK);
   });
 
   readonly #receive = batchPerTurn<Uint8Array>((frames) => {
     if (this.#isClosed) return;
-    this.#options.metrics.count("skein_frames_total", frames.length, { direction: "out" });
+    this.#count("out", frames.length);
     for (const frame of frames) this.#options.onFrame(frame);
   });
+
+  #count(direction: "in" | "out", frames: number): void {
+    const isScheduled = this.#uncounted[direction] > 0;
+    this.#uncounted[direction] += frames;
+    if (isScheduled) return;
+
+    setTimeout(() => {
+      this.#options.metrics.count("skein_frames_total", this.#uncounted[direction], { direction });
+      this.#uncounted[direction] = 0;
+    }, COUNT_DELAY_MS).unref();
+  }
 
   close(): void {
     this.#isClosed = true;
