@@ -46,7 +46,7 @@ export async function benchQueries(rounds: number): Promise<void> {
   }
 }
 
-export async function startDatabase(cluster: PlaneCluster, home: string): Promise<void> {
+async function startDatabase(cluster: PlaneCluster, home: string): Promise<void> {
   await cluster.start();
   await cluster.create("neighbor", ["sleep", "infinity"]);
   const script = ["sh", "-ec", DATABASE, "sh", process.execPath, RELAY];
