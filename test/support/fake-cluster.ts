@@ -87,6 +87,7 @@ export class FakeCluster {
   onEntry: (index: number, envelope: CommandEnvelope) => void = () => undefined;
   /** The archives that the managers hold. */
   bundles: ApiBackend["bundles"];
+  images: ApiBackend["images"];
   readonly directory: string;
   readonly #offices: CaServer[] = [];
   #authority: RootCa | undefined;
@@ -237,7 +238,10 @@ export class FakeCluster {
     };
     const trust = this.#caServer(port);
     this.#offices.push(trust);
-    return Object.defineProperty({ ...port, trust }, "bundles", { get: () => this.bundles });
+    return Object.defineProperties(
+      { ...port, trust },
+      { bundles: { get: () => this.bundles }, images: { get: () => this.images } },
+    );
   }
 
   /** A certificate authority service that can seal secrets. It signs after `addAuthority`. */

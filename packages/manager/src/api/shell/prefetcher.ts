@@ -1,4 +1,7 @@
 /** The leader asks the nodes to unpack what an update needs, and stores their results. */
+import { findImage } from "@skein/common/image/catalog";
+import { hasFeature } from "@skein/common/model/features";
+import { resolveService } from "../resolve.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "@skein/common/ids";
 import { IMAGE_JSON_BYTES_MAX } from "@skein/common/image/limits";
@@ -10,7 +13,7 @@ import {
 } from "@skein/common/image/task-content";
 import type { Service } from "@skein/common/model/service";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
-import { listPrefetchingNodes } from "../../leader/orchestrator/prefetch.ts";
+import { listEligibleNodes, listPrefetchingNodes } from "../../leader/orchestrator/prefetch.ts";
 import { isUpdateRunning } from "../../leader/orchestrator/update-config.ts";
 import { isGoingBack } from "../../leader/scheduler/disk-room.ts";
 import { UPDATE_START_MS_MAX } from "../../limits.ts";
@@ -38,6 +41,27 @@ export function prefetchUpdates(backend: ApiBackend): void {
     if (changes.some(({ table }) => table === "service")) start();
   });
   start();
+}
+
+/**
+ * While an older manager runs, no result can be stored, and that manager may lead. So the client's
+ * request waits instead. A node that fails is skipped: its task reports the reason.
+ */
+export async function prefetchBeforeWrite(
+  backend: ApiBackend,
+  subject: string,
+  name: string,
+): Promise<void> {
+  if (hasFeature(backend.view.cluster, "prefetch")) return;
+
+  const image = findImage((await backend.images?.read())?.images ?? [], name);
+  const service = resolveService(backend.view, subject);
+  if (!image || !service.ok || service.value.spec.task.process.image.endsWith(image.id)) return;
+
+  const nodes = listEligibleNodes(backend.view, service.value);
+  await Promise.all(
+    nodes.map(({ id }) => post(backend, id, `/skein/v1/images/${image.id}/unpack`)),
+  );
 }
 
 /** A follower only waits here, because it may become the leader. */

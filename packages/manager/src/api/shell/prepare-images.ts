@@ -5,6 +5,7 @@
 
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { isTruthyParameter } from "@skein/common/api/query";
 import {
   formatStoredImageName,
   isContainerImage,
@@ -21,7 +22,8 @@ import {
 import { ensureImage } from "../../images/service-images.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { ApiHandler } from "./handler.ts";
-import { type ApiRequest, jsonBody } from "./request.ts";
+import { prefetchBeforeWrite } from "./prefetcher.ts";
+import { type ApiRequest, getParameter, jsonBody } from "./request.ts";
 
 /** Interval of keep-alive messages to a client that waits for a pull. */
 const IMAGE_KEEP_ALIVE_MS = 500;
@@ -30,17 +32,18 @@ export function writesImages({ route }: ApiRequest): boolean {
   return ["service-create", "service-update", "stack-deploy"].includes(route.name);
 }
 
-/** Extracts the image names without validating the request. Its handler does that. */
-function findRequestImages(request: ApiRequest): readonly string[] {
-  const { route, query } = request;
+/** The image of each service, by its name or id. Only the handler validates the request. */
+function findRequestImages(request: ApiRequest): readonly (readonly [string, string])[] {
+  const { route, subject, query } = request;
   const body = jsonBody(request);
   if (!body.ok || query.get("rollback") === "previous") return [];
-  const services = Object.values(Object(at(body.value, "Compose", "services")));
-  const images =
-    route.name === "stack-deploy"
-      ? services.map((service) => at(service, "image"))
-      : [at(body.value, "TaskTemplate", "ContainerSpec", "Image")];
-  return images.filter((image) => typeof image === "string").filter(isContainerImage);
+
+  const use = (service: string, image: unknown) =>
+    typeof image === "string" && isContainerImage(image) ? [[service, image] as const] : [];
+  if (route.name !== "stack-deploy")
+    return use(subject, at(body.value, "TaskTemplate", "ContainerSpec", "Image"));
+  const services = Object.entries(Object(at(body.value, "Compose", "services")));
+  return services.flatMap(([name, service]) => use(`${subject}_${name}`, at(service, "image")));
 }
 
 function at(value: unknown, ...path: readonly string[]): unknown {
@@ -86,19 +89,21 @@ export async function prepareRequestImages(
   response: ServerResponse,
 ): Promise<Reply | undefined> {
   const { images } = backend;
-  const names = findRequestImages(request);
-  if (images === undefined || names.length === 0) return undefined;
+  const uses = findRequestImages(request);
+  if (images === undefined || uses.length === 0) return undefined;
   const refused = REFUSED_LOOKUPS.get(response.req.socket);
   REFUSED_LOOKUPS.delete(response.req.socket);
-  if (names.some((image) => normalize(image) === refused?.name)) return refused?.reply;
+  if (uses.some(([, image]) => normalize(image) === refused?.name)) return refused?.reply;
   const closed = new AbortController();
   onceClosed(response, () => closed.abort());
   const { signal } = closed;
+  const isDry = isTruthyParameter(getParameter(request, "dry-run"));
   return keepClientWaiting(request, response, async () => {
-    for (const image of names) {
+    for (const [service, image] of uses) {
       try {
         const login = findRegistryLogin(request.headers, image);
         await ensureImage(images, image, { login, signal, report: () => undefined });
+        if (service && !isDry) await prefetchBeforeWrite(backend, service, image);
         signal.throwIfAborted();
       } catch (error) {
         const { status, message } = ImageError.from(error);

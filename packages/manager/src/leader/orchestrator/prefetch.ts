@@ -29,7 +29,7 @@ import { isTaskLive, listSlotStates, type SlotState } from "./slot-state.ts";
 import { isRollback } from "./update-config.ts";
 
 /** The nodes that may get a task of the current version. */
-function listEligibleNodes(view: ClusterView, service: Service): readonly Node[] {
+export function listEligibleNodes(view: ClusterView, service: Service): readonly Node[] {
   const { task: spec } = service.spec;
   const needs = listMachineNeeds(view, { spec, ports: service.ports });
   return view.nodes
