@@ -10,8 +10,8 @@ import { readProgramVersion } from "./requirements.ts";
 
 const exec = promisify(execFile);
 /** Another build can be measured, for a comparison of versions. */
-const SKEIN_ROOT = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
-export const SKEIN_CLI = join(SKEIN_ROOT, "packages/cli/bin/skein");
+export const SKEIN_ROOT = process.env["SKEIN_BENCH_ROOT"] ?? REPOSITORY;
+export const CLI_PATH = "packages/cli/bin/skein";
 /** dockerd and containerd write to /run, /etc and /opt, whatever their options say. */
 const DOCKERD = `set -e
   for path in /etc /opt; do
@@ -23,20 +23,24 @@ const DOCKERD = `set -e
   exec dockerd --host "unix://$0/docker.sock" --data-root "$0/data" --cgroup-parent "/$1" \\
     --exec-opt native.cgroupdriver=cgroupfs --insecure-registry 10.200.0.0/16`;
 
-export const SKEIN_ENGINE: Engine = {
-  name: "Skein",
-  socket: "skein.sock",
-  command: (directory, name) => [
-    process.execPath,
-    join(SKEIN_ROOT, "packages/worker/dist/skein-worker.mjs"),
-    ...["--state-dir", directory, "--name", name],
-  ],
-  loadImage: async ({ archive, name }, manager) => {
-    const env = { ...process.env, SKEIN_HOST: `unix://${manager}` };
-    await exec(process.execPath, [SKEIN_CLI, "image", "load", archive], { env });
-    return name;
-  },
-};
+export const SKEIN_ENGINE = createSkeinEngine(SKEIN_ROOT);
+
+export function createSkeinEngine(root: string): Engine {
+  return {
+    name: "Skein",
+    socket: "skein.sock",
+    command: (directory, name) => [
+      process.execPath,
+      join(root, "packages/worker/dist/skein-worker.mjs"),
+      ...["--state-dir", directory, "--name", name],
+    ],
+    loadImage: async ({ archive, name }, manager) => {
+      const env = { ...process.env, SKEIN_HOST: `unix://${manager}` };
+      await exec(process.execPath, [join(root, CLI_PATH), "image", "load", archive], { env });
+      return name;
+    },
+  };
+}
 
 export const SWARM_ENGINE: Engine = {
   name: `Swarm ${readProgramVersion("dockerd")}`,

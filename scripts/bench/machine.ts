@@ -18,6 +18,8 @@ import { readProc } from "./usage.ts";
 const INIT = `set -e
   mount -n -t tmpfs tmpfs /run
   mount -n -t tmpfs tmpfs /dev/shm
+  mkdir -p "$0/cache" /var/cache/skein
+  mount -n --bind "$0/cache" /var/cache/skein
   "$@"
   exit`;
 const NAMESPACES = ["unshare", "--mount", "--pid", "--mount-proc", "--kill-child"];
@@ -43,7 +45,7 @@ export class BenchMachine implements PeerHost {
   run(argv: readonly string[]): PeerProcess {
     const inside = [...this.#cgroups.enter, ...this.#hosts.inside(this.#at), ...NAMESPACES];
     const log = join(this.directory, "log");
-    this.#process = new PeerProcess([...inside, "sh", "-c", INIT, "init", ...argv], log);
+    this.#process = new PeerProcess([...inside, "sh", "-c", INIT, this.directory, ...argv], log);
     return this.#process;
   }
 

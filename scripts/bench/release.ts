@@ -1,4 +1,4 @@
-/** The time from a one-line change until it first serves and until it is complete. */
+/** The time from a first deploy, or from a one-line change, until the replicas serve it. */
 import { execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -11,9 +11,10 @@ import { listAt, textAt } from "@skein/cli/api/json-path";
 import { must } from "@skein/common/assert";
 import { PROBE_IMAGE, writeProbeImage } from "../../test/differential/probe-image.ts";
 import { BridgedHosts } from "../../test/hosts/network.ts";
+import { buildRelease, RELEASE_0_14 } from "../../test/support/last-release.ts";
 import { pause, until } from "../../test/support/wait.ts";
 import type { BenchOptions } from "./benchmark.ts";
-import { SKEIN_CLI, SKEIN_ENGINE, SWARM_ENGINE } from "./engines.ts";
+import { CLI_PATH, createSkeinEngine, SKEIN_ROOT, SWARM_ENGINE } from "./engines.ts";
 import { BenchMachine } from "./machine.ts";
 import { Orchestrator } from "./orchestrator.ts";
 import {
@@ -33,6 +34,7 @@ const POLL_MS = 100;
 const FILE_AGE_MS = 3000;
 const BASE_IMAGE = "base:v1";
 const STACK = "shop";
+const ALL_SERVING = "edit -> all replicas serve it";
 
 /** A cluster, and the commands that its user types. */
 interface ReleaseSystem {
@@ -79,11 +81,36 @@ export async function benchRelease({ rounds, short }: BenchOptions): Promise<voi
   }
 }
 
-function describeSkein(machines: readonly BenchMachine[]): ReleaseSystem {
+export async function benchFirstDeploy({ rounds }: BenchOptions): Promise<void> {
+  const context = createBuildContext(PROBE_IMAGE, true);
+  const archive = join(tmpdir(), "image.tar");
+  await writeProbeImage(archive);
+  const roots = [SKEIN_ROOT, buildRelease(RELEASE_0_14).root];
+
+  const [ours = [], times = []] = await takeTurns(rounds, roots, async (root) => {
+    const hosts = new BridgedHosts(3);
+    const machines = [1, 2, 3].map((at) => new BenchMachine(hosts, at));
+    const system = describeSkein(machines, root);
+    try {
+      await hosts.make();
+      await system.cluster.start();
+      await runCli(system, system.load(archive));
+      const phases = await timeRelease(system, context);
+      console.error(`${root}: ${JSON.stringify(phases)}`);
+      return must(phases[ALL_SERVING], "the total");
+    } finally {
+      await Promise.all(machines.map((machine) => machine.remove()));
+      await hosts.remove();
+    }
+  });
+  reportTimes("first-deploy", "200 MB to three servers", ours, { name: "Skein 0.14.6", times });
+}
+
+function describeSkein(machines: readonly BenchMachine[], root = SKEIN_ROOT): ReleaseSystem {
   return {
-    cluster: new Orchestrator(SKEIN_ENGINE, machines),
+    cluster: new Orchestrator(createSkeinEngine(root), machines),
     image: STACK,
-    cli: (socket) => ["env", `SKEIN_HOST=unix://${socket}`, process.execPath, SKEIN_CLI],
+    cli: (socket) => ["env", `SKEIN_HOST=unix://${socket}`, process.execPath, join(root, CLI_PATH)],
     load: (archive) => ["image", "load", archive],
     release: (_context, file) => [["stack", "deploy", "-c", file, STACK]],
     stored: /^Successfully tagged/,
@@ -181,7 +208,7 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
   const stored = must(marks.stored, "the stored image");
   return {
     "edit -> the first replica serves it": firstServing,
-    "edit -> all replicas serve it": serving,
+    [ALL_SERVING]: serving,
     "before the first step": first,
     build: last - first,
     "after the last step": stored - last,

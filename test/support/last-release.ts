@@ -37,13 +37,18 @@ export const RELEASE_0_9: Release = {
   commandVersion: 11,
   carriesPackets: true,
 };
+export const RELEASE_0_14: Release = {
+  commit: "dac70de202340037370bf368683ba6ccad5068c2",
+  commandVersion: 15,
+  carriesPackets: true,
+};
 /** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
   { commit: "1810f6bf3773e4255cf2052d0b7596d6aaddb708", commandVersion: 4 },
   RELEASE_0_2,
   RELEASE_0_9,
-  { commit: "dac70de202340037370bf368683ba6ccad5068c2", commandVersion: 15, carriesPackets: true },
+  RELEASE_0_14,
 ];
 
 export interface BuiltRelease {
