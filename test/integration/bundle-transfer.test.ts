@@ -374,6 +374,19 @@ describe("archive transfer", function () {
     it("is sent by the manager only to the first few workers, though all ask at once", async () => {
       await Promise.all(workers.map(({ unpack }) => unpack()));
       expect(sent).to.have.length(LAYER_FAN_OUT);
+      // A refusal, which is a text, would be logged as a warning.
+      const query = new URLSearchParams({ source: image });
+      expect(manager.bundles.accept({ nodeId: "w0" } as never, query)).to.be.an("object");
+    });
+
+    it("is read from the node's own manager's disk, unless it is damaged there", async () => {
+      for (const [at, bytes] of [await fs.readFile(manager.files.path(layer)), "bad"].entries()) {
+        const store = join(root, `w${at}/manager/bundles`);
+        await fs.mkdir(store, { recursive: true });
+        await fs.writeFile(join(store, layer.slice(7)), bytes);
+        await workers[at]?.unpack();
+        expect(sent).to.have.length(at);
+      }
     });
 
     it("comes from the manager when the other worker is gone", async () => {

@@ -1,5 +1,6 @@
 /** Packs a directory into the archive that `POST /build` takes. File system errors are thrown. */
 
+import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "@skein/common/decode-text";
@@ -40,6 +41,8 @@ interface Entry {
  * index, the timestamps of a younger file therefore prove nothing.
  */
 const STAMP_AGE_MS_MIN = 3000;
+/** Up to this size, a stream costs more than the file's bytes. */
+const SMALL_FILE_BYTES_MAX = 1024 * 1024;
 
 /**
  * `kept` has the stamps of the files that the node has. Without it, the node keeps none. `isKey` is
@@ -81,11 +84,13 @@ export function readBuildContext(
     return true;
   });
   const archive = () =>
-    createTarStream(async (pack) => {
-      await addText(pack, UPLOADED_DOCKERFILE_NAME, dockerfile);
-      await addEntries(pack, directory, missing);
-      if (kept) await addText(pack, UPLOADED_STAMPS_NAME, JSON.stringify([...stamps]));
-    });
+    toBlocks(
+      createTarStream(async (pack) => {
+        await addText(pack, UPLOADED_DOCKERFILE_NAME, dockerfile);
+        await addEntries(pack, directory, missing);
+        if (kept) await addText(pack, UPLOADED_STAMPS_NAME, JSON.stringify([...stamps]));
+      }),
+    );
   return { dockerfile, isGenerated: written === undefined, bytes, entries, archive };
 }
 
@@ -97,7 +102,7 @@ function stampFile({ name, stats }: Entry): string | undefined {
 }
 
 function addText(pack: Pack, name: string, text: string): Promise<void> {
-  return addTarEntry(pack, { name, size: Buffer.byteLength(text) }, [Buffer.from(text)]);
+  return addTarEntry(pack, { name }, Buffer.from(text));
 }
 
 export function findDockerfile(directory: string): string | undefined {
@@ -143,9 +148,12 @@ async function addEntries(pack: Pack, root: string, entries: readonly Entry[]): 
     if (stats.isSymbolicLink())
       await addTarEntry(pack, { ...header, type: "symlink", linkname: readLinkTarget(path) });
     if (!stats.isFile()) continue;
+    if (stats.size <= SMALL_FILE_BYTES_MAX) {
+      await addTarEntry(pack, header, fs.readFileSync(encodeFileName(path)));
+      continue;
+    }
     // If a file grows meanwhile, as a log does, only its original length is sent.
-    const content =
-      stats.size === 0 ? [] : fs.createReadStream(encodeFileName(path), { end: stats.size - 1 });
+    const content = readBlocks(encodeFileName(path), { end: stats.size - 1 });
     await addTarEntry(pack, { ...header, size: stats.size }, content);
   }
 }

@@ -232,15 +232,17 @@ export class BundleStore {
     return receiver;
   };
 
-  /** `/bundles?source=…` names the worker that `requester` fetches a layer from. */
+  /** `/bundles?source=…` names the worker that `requester` fetches a layer from, if any. */
   #refer(requester: NodeId, digest: string): ReturnType<LinkAcceptor> {
     const { files, view, clock } = this.#deps;
     const id = files.sizes.has(digest)
       ? this.#tree.join(digest, requester, clock.now())
       : undefined;
     const node = id === undefined ? undefined : view.nodes.get(id);
-    if (node?.status.state !== "ready") return "fetch it from a manager";
-    const source: LayerPeer = { expect: node.id, address: node.description.controlAddress };
+    const source: LayerPeer | null =
+      node?.status.state === "ready"
+        ? { expect: node.id, address: node.description.controlAddress }
+        : null;
     return { opened: (link) => void link.send(encode(source)), message: ignore, closed: ignore };
   }
 

@@ -4,9 +4,9 @@
  * For `ADD`, an archive with sparse files is unpacked by GNU tar and then copied. Directories that
  * exist in the image then keep their modes.
  */
+import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { createReadStream, createWriteStream } from "node:fs";
-import { buffer } from "node:stream/consumers";
+import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
@@ -69,15 +69,29 @@ export function saveWithSizeLimit(source: Bytes, file: string): Promise<void> {
 
 const MAGIC = { gzip: "1f8b08", bzip2: "425a683", xz: "fd377a585a00", zstd: "28b52ffd" };
 
-async function* decompressed(file: string): Bytes {
-  const head = (await buffer(createReadStream(encodeFileName(file), { end: 5 }))).toString("hex");
+async function* decompressed(archive: string | Bytes): Bytes {
+  const blocks = toBlocks(
+    typeof archive === "string" ? readBlocks(encodeFileName(archive)) : bounded(archive),
+  );
+  const { done, value: first } = await blocks.next();
+  if (done) return;
+  async function* replay(): Bytes {
+    try {
+      yield first;
+      yield* blocks;
+    } finally {
+      await blocks.return(undefined);
+    }
+  }
+
+  const head = first.toString("hex", 0, 6);
   const [tool] = Object.entries(MAGIC).find(([, magic]) => head.startsWith(magic)) ?? [];
-  if (tool === undefined) return yield* createReadStream(encodeFileName(file));
+  if (tool === undefined) return yield* replay();
   if (findHostTool(tool) === "")
     throw new BuildError(`${tool} is not installed on this node\nInstall its package.`);
   const child = spawn(tool, ["-dc"]);
   // If the tool stops reading, its exit status gives the cause.
-  pipeline(createReadStream(encodeFileName(file)), child.stdin).catch(() => undefined);
+  pipeline(replay(), child.stdin).catch(() => undefined);
   yield* readToolOutput(child);
 }
 
@@ -150,17 +164,24 @@ function toRelativeName(name: string): string {
 }
 
 /** Pads to a whole tar block. With a Dockerfile outside the context, the docker CLI does not. */
-async function* readPadded(file: string): Bytes {
-  const bytes = yield* bounded(decompressed(file));
+async function* readPadded(archive: string | Bytes): Bytes {
+  const bytes = yield* bounded(decompressed(archive));
   yield Buffer.alloc(-bytes & (TAR_BLOCK_BYTES - 1));
 }
 
 /** `directory` must be new and empty: GNU tar then writes nothing outside it. */
-export async function extractTar(file: string, directory: string, owners: string) {
-  const always = ["-xpf", "-", "--numeric-owner", "--ignore-zeros", "--delay-directory-restore"];
+export async function extractTar(archive: string | Bytes, directory: string, owners: string) {
+  const always = [
+    "-xpf",
+    "-",
+    "-b128",
+    "--numeric-owner",
+    "--ignore-zeros",
+    "--delay-directory-restore",
+  ];
   const child = spawn("tar", [...always, owners], { cwd: directory });
   const ended = waitForToolError(child);
-  await pipeline(readPadded(file), child.stdin).catch((error: unknown) => {
+  await pipeline(readPadded(archive), child.stdin).catch((error: unknown) => {
     // Ignore a broken pipe: tar reports the cause below.
     if (error instanceof BuildError) throw error;
   });

@@ -11,7 +11,7 @@ import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
 import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
-import { extractTar, saveWithSizeLimit } from "./archives.ts";
+import { extractTar } from "./archives.ts";
 import { readContainerLayer } from "./container-layer.ts";
 import { syncContextFiles } from "./context-files.ts";
 import type { BuilderJob, BuilderResult, MessageFromBuilder } from "./protocol.ts";
@@ -65,13 +65,10 @@ async function runJob(job: BuilderJob): Promise<BuilderResult> {
 }
 
 async function receiveContext(workspace: BuildWorkspace): Promise<string> {
-  const archive = workspace.path();
   const context = workspace.directory();
-  await saveWithSizeLimit(process.stdin, archive);
-  await extractTar(archive, context, "--no-same-owner").catch((error: Error) => {
+  await extractTar(process.stdin, context, "--no-same-owner").catch((error: Error) => {
     throw new BuildError(`the context cannot be unpacked: ${error.message}`);
   });
-  rmSync(archive);
   return context;
 }
 

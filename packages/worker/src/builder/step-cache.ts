@@ -14,13 +14,13 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createGzip } from "node:zlib";
 import type { BuildStepResult } from "@skein/common/dockerfile/stage-state";
 import { OPAQUE_WHITEOUT, WHITEOUT_PREFIX } from "@skein/common/image/layer-rules";
 import { decodeFileName, encodeFileName } from "@skein/common/system/fs/file-names";
 import { tar } from "@skein/common/system/fs/tar";
 import * as v from "valibot";
 import { readToolOutput } from "./archives.ts";
+import { gzipInParallel } from "./gzip.ts";
 import type { BuildCachePruneReport } from "./protocol.ts";
 import { type BuildWorkspace, runBuildTool } from "./workspace.ts";
 
@@ -176,7 +176,7 @@ async function packLayer(upper: string, file: string): Promise<string> {
       yield chunk;
     }
   }
-  await pipeline(hashed(), createGzip({ level: 2, chunkSize: 65_536 }), fs.createWriteStream(file));
+  await pipeline(gzipInParallel(hashed()), fs.createWriteStream(file));
   for (const whiteout of whiteouts) fs.unlinkSync(encodeFileName(whiteout));
   return `sha256:${hash.digest("hex")}`;
 }

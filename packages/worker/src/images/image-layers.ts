@@ -74,10 +74,10 @@ export class ImageLayerCache {
   readonly #opening = new Set<{ readonly digest: string }>();
   #checked: Promise<void> | undefined;
 
-  constructor(directory: string, clock: Pick<Clock, "now">) {
+  constructor(directory: string, clock: Pick<Clock, "now">, stores: readonly string[] = []) {
     this.#directory = directory;
     this.#clock = clock;
-    this.blobs = new LayerBlobCache(join(directory, BLOBS), clock);
+    this.blobs = new LayerBlobCache(join(directory, BLOBS), clock, stores);
   }
 
   hold(digests: () => Iterable<string>): () => void {

@@ -2,6 +2,9 @@
  * The blobs of layers that a node downloads. It keeps each for a while after unpacking, and sends
  * it to the nodes that a manager refers here (fetch-tree.ts). Every receiver checks the digest.
  */
+import { scanBlocks } from "@skein/common/system/fs/blocks";
+import { join } from "node:path";
+import { digestArchive } from "@skein/common/system/bundle/pack";
 import { existsSync, mkdirSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { WritePriority } from "@skein/common/disk-policy";
@@ -25,14 +28,17 @@ export type BlobFetcher = (digest: string, viaPeer?: boolean) => AsyncIterable<U
 export class LayerBlobCache {
   readonly #directory: string;
   readonly #clock: Pick<Clock, "now">;
+  /** The directories of this node's image stores. An intact blob there needs no download. */
+  readonly #stores: readonly string[];
   /** Downloads whose layer is not unpacked yet. */
   readonly #busy = new Map<string, Promise<unknown>>();
   readonly #unpackedAt = new Map<string, number>();
   #files: Promise<BlobStore> | undefined;
 
-  constructor(directory: string, clock: Pick<Clock, "now">) {
+  constructor(directory: string, clock: Pick<Clock, "now">, stores: readonly string[]) {
     this.#directory = directory;
     this.#clock = clock;
+    this.#stores = stores;
   }
 
   /** Downloads and verifies the blob, then calls `unpack`. Calls for one blob must not overlap. */
@@ -42,6 +48,12 @@ export class LayerBlobCache {
     unpack: (file: string) => Promise<void>,
     priority?: WritePriority,
   ): Promise<void> {
+    for (const store of this.#stores) {
+      const file = join(store, digest.replace("sha256:", ""));
+      const found = await digestArchive(scanBlocks(file)).catch(() => undefined);
+      if (found?.digest === digest) return unpack(file);
+    }
+
     const files = await this.#open();
     const isShared = size >= LAYER_SHARED_BYTES_MIN;
     const download = files

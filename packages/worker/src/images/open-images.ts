@@ -1,6 +1,7 @@
 /** Composes a node's images: its own store, its manager's, and the unpacked layers. */
 
-import { createReadStream, existsSync, statSync } from "node:fs";
+import { readBlocks } from "@skein/common/system/fs/blocks";
+import { existsSync, statSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -158,7 +159,8 @@ function openLayers({
 }: NodeImageServiceOptions): ImageLayerCache {
   const known = LAYERS.get(cacheDirectory);
   if (known !== undefined) return known;
-  const layers = new ImageLayerCache(cacheDirectory, clock);
+  const stores = [join(stateDir, "manager", "bundles"), join(stateDir, "images", "blobs")];
+  const layers = new ImageLayerCache(cacheDirectory, clock, stores);
   LAYERS.set(cacheDirectory, layers);
   const sweep = () =>
     Promise.all([layers.sweep(), STORES.get(stateDir)?.then((store) => store.sweep())]).catch(
@@ -193,7 +195,7 @@ async function put(client: ImageClient, { config, layers, names }: NewImage): Pr
           path: layer.file,
           name: String(at),
           size: statSync(layer.file).size,
-          content: () => createReadStream(layer.file),
+          content: () => readBlocks(layer.file),
         }
       : [],
   );

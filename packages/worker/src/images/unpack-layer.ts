@@ -55,7 +55,7 @@ export async function unpackLayer(
   directory: string,
   priority: WritePriority = "normal",
 ): Promise<LayerNotes> {
-  const options = [...buildUntarOptions(directory), ...NO_DEVICES];
+  const options = [...buildUntarOptions(directory), ...NO_DEVICES, "--blocking-factor=128"];
   const source = [...(await decompression(archive)), "--file", archive];
   const extracted = extract([...options, ...source], directory, priority);
   const { lacksLinks } = await extracted.catch(async (error: unknown) => {
@@ -64,10 +64,10 @@ export async function unpackLayer(
     await removeTree(directory);
     return extract([...options, "--file", "-"], directory, priority, withPadding(archive));
   });
-  const implied = await findImpliedDirectories(directory);
+  const { implied, whiteouts, devices } = await scanLayer(directory);
   const links = lacksLinks ? await findMissingLinks(archive, directory) : [];
-  await removeDeviceNodes(directory);
-  const { withWhiteouts, opaque } = await convertWhiteouts(directory);
+  if (devices.length > 0) await removeDeviceNodes(directory);
+  const { withWhiteouts, opaque } = await convertWhiteouts(directory, whiteouts);
   // The rename that follows marks the layer as complete, which must hold after a power loss.
   await runLayerTool("sync", ["-f", directory]);
   const list = (paths: readonly string[]) =>
@@ -83,12 +83,18 @@ export async function unpackLayer(
   };
 }
 
-/** Also gives them the usual mode. */
-async function findImpliedDirectories(directory: string): Promise<readonly string[]> {
+/** Also gives the implied directories the usual mode. */
+async function scanLayer(directory: string) {
+  const print = (kind: string) => ["-printf", `${kind}%p\\0`];
   const marked = ["-type", "d", "-perm", (0o777 & ~IMPLIED_UMASK).toString(8)];
-  const reset = ["-exec", "chmod", "755", "{}", "+"];
-  const found = await runLayerTool("find", [directory, ...marked, "-print0", ...reset]);
-  return found.split("\0").slice(0, -1);
+  const found = await runLayerTool("find", [
+    ...[directory, "-name", `${WHITEOUT_PREFIX}*`, "-prune", ...print("w")],
+    ...["-o", "(", "-type", "b", "-o", "-type", "c", ")", ...print("d")],
+    ...["-o", ...marked, ...print("i"), "-exec", "chmod", "755", "{}", "+"],
+  ]);
+  const list = (kind: string) =>
+    found.split("\0").flatMap((line) => (line[0] === kind ? line.slice(1) : []));
+  return { implied: list("i"), whiteouts: list("w"), devices: list("d") };
 }
 
 /** The hard links that tar could not make. Its messages quote names, so this reads the archive. */
@@ -163,15 +169,7 @@ async function decompression(archive: string): Promise<readonly string[]> {
 }
 
 /** Converts the archive's whiteout files into the devices and attributes that overlayfs uses. */
-async function convertWhiteouts(directory: string) {
-  const found = await runLayerTool("find", [
-    directory,
-    "-name",
-    `${WHITEOUT_PREFIX}*`,
-    "-prune",
-    "-print0",
-  ]);
-  const whiteouts = found.split("\0").slice(0, -1);
+async function convertWhiteouts(directory: string, whiteouts: readonly string[]) {
   if (whiteouts.length === 0) return { withWhiteouts: [], opaque: [] };
   const folders = [...new Set(whiteouts.map((path) => dirname(path)))];
   const hidden = new Set(whiteouts.map(hiddenBy));

@@ -36,7 +36,7 @@ export function prepareBuild(build: ImageBuildOptions, kept?: ReadonlySet<unknow
   try {
     const sent: PathEntry[] = [];
     const context = readBuildContext(build, kept, (name) => {
-      const entry = readPathEntry(build.directory, name);
+      const entry = readPathEntry(build.directory, name, { skipsHash: true });
       sent.push(entry);
       return entry.isKey;
     });

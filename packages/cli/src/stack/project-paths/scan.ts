@@ -20,6 +20,8 @@ export interface ScanOptions {
   readonly isBundle?: boolean;
   /** Reads only these subpaths, and hashes them whatever their size. */
   readonly only?: readonly string[];
+  /** The caller compares no contents. */
+  readonly skipsHash?: boolean;
   /** The files of the Compose file's own secrets, whatever their names. */
   readonly keyFiles?: ReadonlySet<unknown>;
 }
@@ -125,7 +127,7 @@ export function readPathEntry(source: string, path: string, rules: ScanOptions =
   const isKey = rules.keyFiles?.has(absolute) || isKeyFile(absolute, text);
   // The fingerprint reaches the revision, where a hash would let a reader test guessed passwords.
   const detail =
-    data === undefined || (isKey && size > 0)
+    data === undefined || rules.skipsHash || (isKey && size > 0)
       ? `${size} ${modifiedMs}`
       : createHash("sha256").update(data).digest("hex");
   return { ...plain, kind: "file", bytes: data?.length ?? size, isKey, detail };

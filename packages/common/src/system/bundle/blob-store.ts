@@ -6,6 +6,8 @@
  *       and the directory after it.
  *   F2. Files left by a crash have other names and are deleted at the next start.
  */
+import { must } from "../../assert.ts";
+import { readBlocks, toBlocks } from "../fs/blocks.ts";
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, promises as fs } from "node:fs";
 import { join } from "node:path";
@@ -175,19 +177,33 @@ export class BlobStore {
       const written = await this.#write(path, source, bytesMax, priority);
       this.hold([written]);
       await check(path, written.digest);
-      await fs.rename(path, this.path(written.digest));
-      await syncPath(this.#directory);
-      await new Promise<void>(afterFsyncDelay);
-      this.#bytes.set(written.digest, written.bytes);
+      await this.#commit(path, written);
       return written;
     } finally {
       await fs.rm(path, { force: true });
     }
   }
 
+  async #commit(path: string, { digest, bytes }: BlobInfo): Promise<void> {
+    await fs.rename(path, this.path(digest));
+    await syncPath(this.#directory);
+    await new Promise<void>(afterFsyncDelay);
+    this.#bytes.set(digest, bytes);
+  }
+
+  /** Takes a blob of a scratch store without copying it. Returns its size. */
+  async adopt(scratch: BlobStore, digest: string): Promise<number> {
+    const bytes = must(scratch.sizes.get(digest), "a staged blob");
+    const link = join(scratch.#directory, randomUUID());
+    this.hold([{ digest }]);
+    await fs.link(scratch.path(digest), link);
+    await this.#commit(link, { digest, bytes });
+    return bytes;
+  }
+
   /** Reads from `position` on. The digest must be in `sizes`. */
   read(digest: string, position = 0): AsyncIterable<Uint8Array> {
-    return createReadStream(this.path(digest), { start: position });
+    return readBlocks(this.path(digest), { start: position });
   }
 
   async remove(digest: string): Promise<void> {
@@ -211,7 +227,7 @@ export class BlobStore {
     let nextCheck = 0;
     const file = await fs.open(path, "wx", 0o600);
     try {
-      for await (const chunk of source) {
+      for await (const chunk of toBlocks(source, { reuse: true })) {
         bytes += chunk.length;
         if (bytes > bytesMax) throw new ImageError(400, "the file is too large");
         if (nextCheck <= bytes) {

@@ -13,7 +13,7 @@ export type TarHeader = Parameters<Pack["entry"]>[0];
 export async function addTarEntry(
   pack: Pack,
   header: TarHeader,
-  content: AsyncIterable<Uint8Array> | readonly Uint8Array[] = [],
+  content: AsyncIterable<Uint8Array> | readonly Uint8Array[] | Buffer = [],
 ): Promise<void> {
   const name = encodeFileName(header.name);
   const link = encodeFileName(header.linkname ?? "");
@@ -21,9 +21,11 @@ export async function addTarEntry(
   if (!isText) pack.push(encodeLongName("L", Buffer.from(name)));
   if (!isText && link !== "") pack.push(encodeLongName("K", Buffer.from(link)));
   const short = isText ? header : { ...header, name: "_", linkname: link === "" ? null : "_" };
-  if ((header.type ?? "file") === "file") return pipeline(content, pack.entry(short));
+  const isWhole = Buffer.isBuffer(content);
+  if (!isWhole && (header.type ?? "file") === "file") return pipeline(content, pack.entry(short));
   await new Promise<void>((resolve, reject) => {
-    pack.entry(short, (error) => (error ? reject(error) : resolve())).on("error", reject);
+    const done = (error?: Error | null) => (error ? reject(error) : resolve());
+    (isWhole ? pack.entry(short, content, done) : pack.entry(short, done)).on("error", reject);
   });
 }
 

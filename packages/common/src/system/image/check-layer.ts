@@ -1,4 +1,5 @@
 /** Reads a layer to its end, as a node will unpack it, before a store accepts it. */
+import { readBlocks } from "../fs/blocks.ts";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -61,11 +62,11 @@ export const ZSTD_MISSING_MESSAGE =
 
 export async function* decompressLayer(path: string): AsyncGenerator<Uint8Array> {
   const compression = await detectCompression(path);
-  if (compression === undefined) return yield* createReadStream(path);
+  if (compression === undefined) return yield* readBlocks(path);
   if (compression === "gzip") {
     const gunzip = createGunzip({ chunkSize: 256 * 1024 });
     // A failure destroys `gunzip`, and so reaches the reader.
-    pipeline(createReadStream(path), gunzip).catch(() => undefined);
+    pipeline(readBlocks(path), gunzip).catch(() => undefined);
     return yield* gunzip;
   }
   const child = spawn("zstd", ["--decompress", "--stdout", "--", path], {

@@ -1,4 +1,5 @@
 /** Copies an image into a store's files, from a registry or an archive, and checks every part. */
+import type { BlobStore } from "../bundle/blob-store.ts";
 import { indexImageBlobs, shortDigest } from "../../image/catalog.ts";
 import { getImagePlatform } from "../../image/config.ts";
 import { IMAGE_BYTES_MAX, IMAGE_ENTRIES_MAX } from "../../image/limits.ts";
@@ -19,6 +20,8 @@ import { searchImageIndex } from "./index-search.ts";
 import { mapLayersConcurrently, withLayerProgress } from "./transfer.ts";
 
 export interface ImageSource {
+  /** Has the blobs that are on the store's disk already. */
+  readonly scratch?: BlobStore;
   manifest(digest: string): Promise<Buffer>;
   blob(blob: BlobDescriptor): AsyncIterable<Uint8Array>;
 }
@@ -89,6 +92,10 @@ async function copyVariant(copy: ImageCopy, bytes: Buffer, known: Known) {
   const diffIds = config.rootfs.diff_ids;
   if (diffIds.length !== manifest.layers.length) {
     throw new ImageError(400, "its manifest and its configuration list different layers");
+  }
+  for (const layer of manifest.layers) {
+    if (source.scratch?.sizes.has(layer.digest) && !store.files.sizes.has(layer.digest))
+      await store.files.adopt(source.scratch, layer.digest);
   }
   const missing = manifest.layers.filter((layer) => !store.files.sizes.has(layer.digest));
   await store.files.checkSpace(missing.reduce((sum, { size }) => sum + size, 0));

@@ -1,7 +1,5 @@
 /** Images from archives: what `docker save` writes, an OCI layout, or a root file system. */
-import { createReadStream } from "node:fs";
 import { posix } from "node:path";
-import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
 import * as v from "valibot";
@@ -98,6 +96,7 @@ async function storeImage(
   const names = given.map(requireImageName);
   const known = indexImageBlobs((await store.read()).images);
   const source: ImageSource = {
+    scratch,
     manifest: (digest) => readImageDocument(open(scratch, digest, digest)),
     blob: ({ digest }) =>
       known.has(digest) && !scratch.sizes.has(digest)
@@ -192,11 +191,15 @@ async function buildManifest(
 
 async function compressLayer({ store, scratch }: Staged, file: string): Promise<BlobDescriptor> {
   const compression = await detectCompression(scratch.path(file));
-  const packer = compression === undefined ? createGzip({ level: 1 }) : new PassThrough();
+  const mediaType = `${IMAGE_MEDIA_TYPES.layer}+${compression ?? "gzip"}`;
+  if (compression !== undefined)
+    return { mediaType, digest: file, size: await store.files.adopt(scratch, file) };
+
+  const packer = createGzip({ level: 1, chunkSize: 256 * 1024 });
   // A failure destroys `packer`, and so reaches the reader.
-  pipeline(createReadStream(scratch.path(file)), packer).catch(() => undefined);
+  pipeline(scratch.read(file), packer).catch(() => undefined);
   const { digest, bytes } = await store.files.receiveBlob(packer);
-  return { mediaType: `${IMAGE_MEDIA_TYPES.layer}+${compression ?? "gzip"}`, digest, size: bytes };
+  return { mediaType, digest, size: bytes };
 }
 
 async function stage(source: AsyncIterable<Uint8Array>, scratch: BlobStore): Promise<Contents> {
