@@ -204,7 +204,7 @@ export class BundleStore {
 
   /** Serves `/bundles`. Any node may fetch. Only managers may send `keep` and `have`. */
   readonly accept: LinkAcceptor = (peer, query) => {
-    const { files, log } = this.#deps;
+    const { files, log, view } = this.#deps;
     const keep = query.get("keep") ?? query.get("have");
     if (keep !== null) {
       if (peer.role !== "manager") return "only managers may query stored archives";
@@ -212,7 +212,7 @@ export class BundleStore {
       this.#promise(keep, mayFetch ? "keep" : "have");
       if (!files.sizes.has(keep) && !mayFetch) return "archive not found";
       return {
-        opened: (link) => void this.#acknowledge(link, keep),
+        opened: (link) => void this.#acknowledge(link, keep, peer.nodeId),
         message: ignore,
         closed: ignore,
       };
@@ -225,7 +225,9 @@ export class BundleStore {
     this.#touch(digest);
     const { stream, receiver } = createLinkDuplex();
     const from = Number(query.get("from") ?? "0");
-    const source = from === 0 ? this.#readVerified(digest) : files.read(digest, from);
+    // A transfer in progress has just checked its new blobs, and the receiver checks them again.
+    const isNew = files.isHeld(digest) && findUnusedArchives(view, files.sizes).includes(digest);
+    const source = from === 0 && !isNew ? this.#readVerified(digest) : files.read(digest, from);
     sendArchive(stream, total, source).catch((error: unknown) => {
       log.write("debug", "archive transfer aborted", { digest, error: String(error) });
     });
@@ -261,20 +263,20 @@ export class BundleStore {
     throw new Error("the archive is damaged");
   }
 
-  async #acknowledge(link: Link, digest: string): Promise<void> {
-    const error = await this.fetch(digest);
+  async #acknowledge(link: Link, digest: string, holder: NodeId): Promise<void> {
+    const error = await this.fetch(digest, holder);
     const bytes = this.#deps.files.sizes.get(digest);
     if (bytes === undefined) link.close(error ?? "archive not found");
     else link.send(encode({ bytes }));
   }
 
-  /** Fetches a missing archive. Resolves with the error text, or undefined on success. */
-  fetch(digest: string): Promise<string | undefined> {
+  /** Fetches a missing archive, from `holder` first. Resolves with the error text, if any. */
+  fetch(digest: string, holder?: NodeId): Promise<string | undefined> {
     const { files, network, metrics } = this.#deps;
     const pending = this.#fetching.get(digest);
     if (pending !== undefined) return pending;
     if (files.sizes.has(digest)) return Promise.resolve(undefined);
-    const source = fetchArchive({ network, managers: () => this.#others() }, digest);
+    const source = fetchArchive({ network, managers: () => this.#others(holder) }, digest);
     const fetching = files.receive(source, digest).then((received) => {
       this.#fetching.delete(digest);
       const result = received.ok ? "done" : "failed";
@@ -285,9 +287,10 @@ export class BundleStore {
     return fetching;
   }
 
-  #others(): readonly string[] {
+  #others(first?: NodeId): readonly string[] {
     const { configuration, nodeId: self } = this.#deps;
     const members = Object.values(configuration().addresses);
+    members.sort((a, b) => Number(b.nodeId === first) - Number(a.nodeId === first));
     return members.filter((member) => member.nodeId !== self).map(({ address }) => address);
   }
 
