@@ -37,11 +37,12 @@ export const RELEASE_BENCHMARKS: Benchmarks = {
   },
   "first-deploy": {
     measures: "Time of an app's first deploy, beside an earlier release",
-    argument: { counts: "deploys", full: 3, short: 1 },
+    shortForm: "without that release",
+    argument: { counts: "deploys", full: 2, short: 1 },
     needs: ["root", "busybox", "crun", "docker"],
     page: {
       title: "First deploy",
-      options: { rounds: 3, short: false },
+      options: { rounds: 2, short: false },
       method: `
         The app of [Release](#release), with 200 MB in its context, goes to a new cluster. The
         clock stops when all three replicas serve.`,

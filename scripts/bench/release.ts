@@ -81,13 +81,13 @@ export async function benchRelease({ rounds, short }: BenchOptions): Promise<voi
   }
 }
 
-export async function benchFirstDeploy({ rounds }: BenchOptions): Promise<void> {
+export async function benchFirstDeploy({ rounds, short }: BenchOptions): Promise<void> {
   const context = createBuildContext(PROBE_IMAGE, true);
   const archive = join(tmpdir(), "image.tar");
   await writeProbeImage(archive);
-  const roots = [SKEIN_ROOT, buildRelease(RELEASE_0_14).root];
+  const roots = short ? [SKEIN_ROOT] : [SKEIN_ROOT, buildRelease(RELEASE_0_14).root];
 
-  const [ours = [], times = []] = await takeTurns(rounds, roots, async (root) => {
+  const [ours = [], times] = await takeTurns(rounds, roots, async (root) => {
     const hosts = new BridgedHosts(3);
     const machines = [1, 2, 3].map((at) => new BenchMachine(hosts, at));
     const system = describeSkein(machines, root);
@@ -103,7 +103,8 @@ export async function benchFirstDeploy({ rounds }: BenchOptions): Promise<void> 
       await hosts.remove();
     }
   });
-  reportTimes("first-deploy", "200 MB to three servers", ours, { name: "Skein 0.14.6", times });
+  const peer = times && { name: "Skein 0.14.6", times };
+  reportTimes("first-deploy", "200 MB to three servers", ours, peer);
 }
 
 function describeSkein(machines: readonly BenchMachine[], root = SKEIN_ROOT): ReleaseSystem {
