@@ -1,9 +1,9 @@
 /** Images in a cluster of two architectures: where their tasks go, and which writes are refused. */
 import { duplexPair } from "node:stream";
-import { ok } from "@skein/common/result";
 import { applyUpdateFlags } from "@skein/cli/commands/service/service";
 import { nodeId } from "@skein/common/ids";
 import { isTerminal } from "@skein/common/model/task-state";
+import { ok } from "@skein/common/result";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { describeNode, joinNode } from "@skein/manager/store/testing";
 import { expect } from "chai";

@@ -1,6 +1,5 @@
 /** Packs a directory into the archive that `POST /build` takes. File system errors are thrown. */
 
-import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "@skein/common/decode-text";
@@ -9,6 +8,7 @@ import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { UPLOADED_DOCKERFILE_NAME, UPLOADED_STAMPS_NAME } from "@skein/common/dockerfile/request";
 import { createTarStream } from "@skein/common/system/bundle/pack";
 import { hashCacheKey } from "@skein/common/system/cache-key";
+import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";

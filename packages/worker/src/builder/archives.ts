@@ -4,13 +4,14 @@
  * For `ADD`, an archive with sparse files is unpacked by GNU tar and then copied. Directories that
  * exist in the image then keep their modes.
  */
-import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
+
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { splitPath } from "@skein/common/dockerfile/wildcard";
+import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { decodeFileName, encodeFileName } from "@skein/common/system/fs/file-names";
 import { tar } from "@skein/common/system/fs/tar";
 import {

@@ -2,10 +2,9 @@
  * The blobs of layers that a node downloads. It keeps each for a while after unpacking, and sends
  * it to the nodes that a manager refers here (fetch-tree.ts). Every receiver checks the digest.
  */
-import { scanBlocks } from "@skein/common/system/fs/blocks";
-import { join } from "node:path";
-import { digestArchive } from "@skein/common/system/bundle/pack";
+
 import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import type { WritePriority } from "@skein/common/disk-policy";
 import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
@@ -14,6 +13,8 @@ import type { Clock } from "@skein/common/io/clock";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { sendArchive } from "@skein/common/system/bundle/archive-link";
 import { BlobStore } from "@skein/common/system/bundle/blob-store";
+import { digestArchive } from "@skein/common/system/bundle/pack";
+import { scanBlocks } from "@skein/common/system/fs/blocks";
 import { ImageError } from "@skein/common/system/image/image-error";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
 

@@ -1,6 +1,5 @@
 /** Composes a node's images: its own store, its manager's, and the unpacked layers. */
 
-import { readBlocks } from "@skein/common/system/fs/blocks";
 import { existsSync, statSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
@@ -10,6 +9,7 @@ import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { type ArchiveFetchDeps, fetchArchive } from "@skein/common/system/bundle/archive-link";
+import { readBlocks } from "@skein/common/system/fs/blocks";
 import { requestEviction } from "@skein/common/system/http/eviction-request";
 import { BoundedCache } from "@skein/common/system/image/bounded-cache";
 import { computeBlobDigest, decodeImageConfig } from "@skein/common/system/image/documents";

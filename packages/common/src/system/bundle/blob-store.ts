@@ -6,16 +6,17 @@
  *       and the directory after it.
  *   F2. Files left by a crash have other names and are deleted at the next start.
  */
-import { must } from "../../assert.ts";
-import { readBlocks, toBlocks } from "../fs/blocks.ts";
+
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, promises as fs } from "node:fs";
 import { join } from "node:path";
+import { must } from "../../assert.ts";
 import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
 import type { DiskSpace, WritePriority } from "../../disk-policy.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { readBlocks, toBlocks } from "../fs/blocks.ts";
 import { measureDiskSpace, requireRoom } from "../fs/disk-space.ts";
 import { removeTree } from "../fs/remove-tree.ts";
 import { syncPath } from "../fs/replace-file.ts";

@@ -1,5 +1,5 @@
 /** Reads a layer to its end, as a node will unpack it, before a store accepts it. */
-import { readBlocks } from "../fs/blocks.ts";
+
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -9,6 +9,7 @@ import { createGunzip } from "node:zlib";
 import { LayerValidator } from "../../image/layer-rules.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import type { ImageBlob } from "../../model/image.ts";
+import { readBlocks } from "../fs/blocks.ts";
 import { tar } from "../fs/tar.ts";
 import { TAR_BLOCK_BYTES } from "../fs/tar-entry.ts";
 import { ImageError } from "./image-error.ts";

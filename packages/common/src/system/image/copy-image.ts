@@ -1,11 +1,12 @@
 /** Copies an image into a store's files, from a registry or an archive, and checks every part. */
-import type { BlobStore } from "../bundle/blob-store.ts";
+
 import { indexImageBlobs, shortDigest } from "../../image/catalog.ts";
 import { getImagePlatform } from "../../image/config.ts";
 import { IMAGE_BYTES_MAX, IMAGE_ENTRIES_MAX } from "../../image/limits.ts";
 import type { BlobDescriptor } from "../../image/manifest.ts";
 import { IMAGE_MEDIA_TYPES } from "../../image/manifest.ts";
 import type { ImageBlob, ImageContent, ImageVariant } from "../../model/image.ts";
+import type { BlobStore } from "../bundle/blob-store.ts";
 import { checkLayer, detectCompression } from "./check-layer.ts";
 import {
   computeBlobDigest,

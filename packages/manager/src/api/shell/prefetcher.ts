@@ -1,9 +1,8 @@
 /** The leader asks the nodes to unpack what an update needs, and stores their results. */
-import { findImage } from "@skein/common/image/catalog";
-import { hasFeature } from "@skein/common/model/features";
-import { resolveService } from "../resolve.ts";
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "@skein/common/ids";
+import { findImage } from "@skein/common/image/catalog";
 import { IMAGE_JSON_BYTES_MAX } from "@skein/common/image/limits";
 import {
   describeContent,
@@ -11,6 +10,7 @@ import {
   PREFETCH_CAPABILITY,
   PREFETCH_HOLD_MS,
 } from "@skein/common/image/task-content";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { listEligibleNodes, listPrefetchingNodes } from "../../leader/orchestrator/prefetch.ts";
@@ -18,6 +18,7 @@ import { isUpdateRunning } from "../../leader/orchestrator/update-config.ts";
 import { isGoingBack } from "../../leader/scheduler/disk-room.ts";
 import { UPDATE_START_MS_MAX } from "../../limits.ts";
 import { batchCommands } from "../../store/in-batches.ts";
+import { resolveService } from "../resolve.ts";
 import type { ApiBackend } from "./backend.ts";
 import { requestNode } from "./workers/request.ts";
 
