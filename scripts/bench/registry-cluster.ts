@@ -63,7 +63,10 @@ export const CLUSTER_BENCHMARKS: Benchmarks = {
         dashboard, which is eleven processes. \`skein run\` waits for three Node.js servers with a
         published port, and then for 1 s more, to report a program that exits right after its start.
         Both CLIs list that service of the same Skein cluster. \`node -e 0\` is the start of Node.js
-        alone. \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.`,
+        alone. \`NODE_EXTRA_CA_CERTS\` is unset, because it slows every start of Node.js.
+
+        The library starts its default cluster and two such servers. Its \`run()\` waits for the
+        same second.`,
     },
     run: async ({ rounds }) => (await import("./cli.ts")).benchCli(rounds),
   },
