@@ -1,4 +1,4 @@
-/** Times small requests beside a download, between two hosts whose path is long and loses packets. */
+/** Times small requests beside a download, between two hosts on a long and lossy path. */
 import { execFile, spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -19,9 +19,10 @@ const SERVE = `http.createServer(({ url }, response) => {
 }).listen(8080)`;
 const SERVER = [process.execPath, "-e", SERVE];
 const FETCH = `
-  get() { curl --silent --noproxy "*" --max-time 10 --output /dev/null --write-out "$2\\n" "$0:8080/$1"; }
+  get() { curl --silent --noproxy "*" --max-time 10 -o /dev/null -w "$2\\n" "$0:8080/$1"; }
   get large "rate %{speed_download}" &
-  while sleep 0.1; kill -0 $! 2>/dev/null; do get small "time %{time_total} %{exitcode}"; done; true`;
+  while sleep 0.1; kill -0 $! 2>/dev/null; do get small "time %{time_total} %{exitcode}"; done
+  true`;
 
 export async function benchLossyPath(rounds: number): Promise<void> {
   const hosts = new BridgedHosts(2);
