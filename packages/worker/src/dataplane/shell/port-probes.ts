@@ -13,8 +13,8 @@ import type { PortProbe, ProbeResult } from "../probe.ts";
 import type { PortProbeReading } from "../target-port.ts";
 import type { TcpBackend } from "./conn.ts";
 import type { SocketTables } from "./proc-sockets.ts";
-import { findHeldSockets, listDescendants, listProcessGroup } from "./socket-holders.ts";
 import { getSocketTables } from "./socket-cache.ts";
+import { findHeldSockets, listDescendants, listProcessGroup } from "./socket-holders.ts";
 
 /** Timeout of a probe's connection, where a probe has to connect. */
 const PROBE_TIMEOUT_MS = 1000;
