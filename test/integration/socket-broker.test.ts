@@ -12,7 +12,10 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { systemClock } from "@skein/common/system/system-clock";
 import { IGNORE_EVENTS } from "@skein/worker/dataplane/shell/conn";
 import { loadTcpBinding } from "@skein/worker/dataplane/shell/raw-tcp";
-import { SocketBroker } from "@skein/worker/planes/rootless/socket-broker";
+import {
+  BROKER_SPARE_SOCKETS_MAX,
+  SocketBroker,
+} from "@skein/worker/planes/rootless/socket-broker";
 import { StallReporter } from "@skein/worker/watchdog/stall-reports";
 import { expect } from "chai";
 import { REPOSITORY } from "../support/local-cluster.ts";
@@ -77,9 +80,9 @@ describe("the socket broker", function () {
     await expectEchoes(1);
     const count = (pid: number) => readdirSync(`/proc/${pid}/fd`).length;
     const before = [process.pid, readPid()].map((pid) => ({ pid, open: count(pid) }));
-    for (let round = 0; round < 10; round += 1) await expectEchoes(50);
+    for (let round = 0; round < 20; round += 1) await expectEchoes(50);
     await until(WAIT_MS, "only the spare sockets stay open", () =>
-      before.every(({ pid, open }) => count(pid) <= open + 32),
+      before.every(({ pid, open }) => count(pid) <= open + BROKER_SPARE_SOCKETS_MAX),
     );
   });
 

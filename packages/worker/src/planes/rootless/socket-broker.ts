@@ -26,7 +26,7 @@ export class NoHostLinkError extends Error {}
  * Sockets created in advance in the tasks' network. Further ones arrive one per turn of the event
  * loop, which is slow on a busy node.
  */
-const BROKER_SPARE_SOCKETS_MAX = 256;
+export const BROKER_SPARE_SOCKETS_MAX = 256;
 /** Spare sockets are requested this many at a time, so that the helper wakes up once for them. */
 const BROKER_SPARE_BATCH = 16;
 /** Pause before restarting the process that creates sockets in the tasks' network. */
