@@ -35,6 +35,7 @@ export const SUMMARY_ROWS: readonly SummaryRow[] = Object.entries({
   writes: { "64 connections": "Replicated writes from 64 connections" },
   footprint: {
     "memory (PSS) of a manager with ten containers": "Memory of a manager with ten containers",
+    "CPU when idle": "Idle CPU of that manager",
   },
   scale: {
     "leader killed, until all nodes have reconnected":
