@@ -4,6 +4,7 @@ import type { BridgedHosts } from "../../test/hosts/network.ts";
 import { NOBODY } from "../../test/kernel/rootless.ts";
 import { Machine } from "../../test/support/machine.ts";
 import { until } from "../../test/support/wait.ts";
+import { SKEIN_ROOT } from "./engines.ts";
 
 const DEADLINE_MS = 60_000;
 
@@ -15,7 +16,9 @@ export class PlaneCluster {
     const createMachine = (at: number): Machine => {
       const where = { address: hosts.address(at), inside: hosts.inside(at) };
       const user = plane === "rootless" ? { uid: NOBODY } : {};
-      return new Machine(at, { ...where, ...user, options: ["--plane", plane] });
+      const machine = new Machine(at, { ...where, ...user, options: ["--plane", plane] });
+      machine.root = SKEIN_ROOT;
+      return machine;
     };
     this.first = createMachine(firstHost);
     this.second = createMachine(firstHost + 1);
