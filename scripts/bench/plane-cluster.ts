@@ -11,6 +11,7 @@ const DEADLINE_MS = 60_000;
 export class PlaneCluster {
   readonly first: Machine;
   readonly second: Machine;
+  readonly #plane: PlaneName;
 
   constructor(hosts: BridgedHosts, plane: PlaneName, firstHost: number) {
     const createMachine = (at: number): Machine => {
@@ -20,6 +21,7 @@ export class PlaneCluster {
       machine.root = SKEIN_ROOT;
       return machine;
     };
+    this.#plane = plane;
     this.first = createMachine(firstHost);
     this.second = createMachine(firstHost + 1);
   }
@@ -37,15 +39,9 @@ export class PlaneCluster {
   async create(name: string, command: readonly string[], on = this.second): Promise<void> {
     const options = `--detach --name ${name} --network back --own-network --workdir=/`.split(" ");
     const where = `--constraint=node.hostname==${on.name}`;
-    await this.#skein(
-      "service",
-      "create",
-      ...options,
-      `--user=${NOBODY}`,
-      where,
-      "host",
-      ...command,
-    );
+    // PostgreSQL needs a user with a name. A rootless node runs its tasks as itself.
+    const user = this.#plane === "rootless" ? [] : [`--user=${NOBODY}`];
+    await this.#skein("service", "create", ...options, ...user, where, "host", ...command);
   }
 
   exec(service: string, command: readonly string[]): Promise<string> {
