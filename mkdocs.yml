@@ -75,6 +75,7 @@ nav:
       - operations/remote-access.md
       - operations/github-actions.md
       - operations/nodes.md
+      - operations/moving.md
       - operations/backup.md
       - operations/restore.md
       - operations/monitoring.md
