@@ -18,13 +18,14 @@ export function updateParityPage(page: string): string {
 }
 
 function renderSection({ title, rows }: ParitySection): readonly string[] {
-  const same = rows.filter(({ here }) => here === "yes").map(({ feature }) => feature);
-  const others = rows
-    .filter(({ here }) => here !== "yes")
-    .map(({ feature, here }) => `| ${feature} | ${here} |`);
+  const list = (verdict: string): string =>
+    rows.flatMap(({ feature, here }) => (here === verdict ? [feature] : [])).join("; ");
+  const others = [...new Set(rows.map(({ here }) => here))]
+    .filter((verdict) => verdict !== "yes")
+    .map((verdict) => `| ${list(verdict)} | ${verdict} |`);
   return [
     `### ${title}`,
-    `As in Swarm: ${same.join("; ")}.`,
+    `As in Swarm: ${list("yes")}.`,
     ["| Feature | Skein |", "|---|---|", ...others].join("\n"),
   ];
 }

@@ -32,6 +32,10 @@ function section(title: string, rows: readonly Row[]): ParitySection {
   };
 }
 
+const ABOVE = "more: see the differences above";
+const AS_COMPOSE = "yes, on the nodes that their [Compose keys](compose.md#a-service) need";
+const LIMITED_AS_COMPOSE = "limited like their [Compose keys](compose.md#a-service)";
+
 export const PARITY: readonly ParitySection[] = [
   section("Nodes", [
     [
@@ -42,7 +46,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "availability active, pause, drain",
-      "more: a drained node's task serves until its replacement does",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/drain.test.ts",
       "keeps its task until the replacement is in rotation elsewhere",
     ],
@@ -73,7 +77,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "draining a node when the others are full",
-      "more: its tasks serve for up to 10 minutes, and then stop",
+      ABOVE,
       "test/scenarios/transcripts.test.ts",
       "leader changes in a drain",
     ],
@@ -118,13 +122,13 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "ulimit, oom-score-adj",
-      "limited: as, core, cpu, data, fsize, memlock, nofile, stack",
+      LIMITED_AS_COMPOSE,
       "test/integration/engine.test.ts",
       "sets ulimits and the out-of-memory score before the program begins",
     ],
     [
       "group, cap-add, cap-drop, sysctl",
-      "yes; a plain process needs a worker that runs as root, and network sysctls need a task with its own network",
+      AS_COMPOSE,
       "test/integration/namespaces.test.ts",
       "has the groups and capabilities it asks for, and no others",
     ],
@@ -136,7 +140,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "tty, open standard input",
-      "yes, if the node has `script` from util-linux",
+      AS_COMPOSE,
       "test/docker/containers.test.ts",
       "gives tasks of a service a terminal, or an input to type into",
     ],
@@ -160,19 +164,19 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "mounts: bind, volume, tmpfs",
-      "yes: such tasks run only on nodes with mount namespaces",
+      AS_COMPOSE,
       "test/docker/services.test.ts",
       "gives a task files, volumes and names of its own",
     ],
     [
       "mounts: image",
-      "limited: only [bundles](volumes.md#mount-a-part-of-a-volume-or-a-bundle)",
+      LIMITED_AS_COMPOSE,
       "test/images/volume-options.test.ts",
       "gives a service a bundle with mounts below it",
     ],
     [
       "read-only, host, dns, dns-search, dns-option",
-      "yes, on nodes with mount namespaces",
+      AS_COMPOSE,
       "test/docker/services.test.ts",
       "gives a task files, volumes and names of its own",
     ],
@@ -190,7 +194,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "limits of CPU, memory, pids",
-      "yes, with cgroup v1 and v2: such tasks run only on nodes that can enforce the limits",
+      AS_COMPOSE,
       "test/integration/engine.test.ts",
       "keeps a limit, or refuses the task with the system's words",
     ],
@@ -208,7 +212,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "restart condition, delay, attempts, window",
-      "more: exponential backoff where no delay is given",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/restart-policy.test.ts",
       "does not count the attempts of another version",
     ],
@@ -232,13 +236,13 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "secrets and configs as files, with target, owner and mode",
-      "more: a new value replaces the tasks",
+      ABOVE,
       "test/machines/secrets.test.ts",
       "changes: a new value means new tasks, the same value means nothing",
     ],
     [
       "networks, with aliases",
-      "limited: without driver options, which are rejected",
+      LIMITED_AS_COMPOSE,
       "test/docker/golden.test.ts",
       "service create --name n --replicas 2",
     ],
@@ -262,7 +266,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "log drivers",
-      "limited: json-file, local, none, syslog",
+      LIMITED_AS_COMPOSE,
       "test/integration/syslog.test.ts",
       "keeps lines while the server is away, and sends each in order",
     ],
@@ -272,12 +276,7 @@ export const PARITY: readonly ParitySection[] = [
       "packages/manager/src/api/engine/service-spec.test.ts",
       "warns of unknown keys and ignores them",
     ],
-    [
-      "a missing image",
-      "more: the update is rejected if the image cannot be pulled, and the service keeps running",
-      "test/scenarios/transcripts.test.ts",
-      "another image",
-    ],
+    ["a missing image", ABOVE, "test/scenarios/transcripts.test.ts", "another image"],
     [
       "thirty services changed at once",
       "yes",
@@ -343,7 +342,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "start-first with host-mode ports",
-      "more: the old task stops first, so the update does not hang",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/host-ports.test.ts",
       "stop first, whatever the update asks",
     ],
@@ -373,7 +372,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "a change of placement alone",
-      "more: tasks that still fit keep running",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/enforce.test.ts",
       "leaves a task alone that still fits new constraints",
     ],
@@ -385,7 +384,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "every update ends",
-      "more: a task has deadlines to be placed, to start and to be ready",
+      ABOVE,
       "packages/manager/src/leader/controllers.property.test.ts",
       "bring every service to rest: running, waiting with a reason, or ended for good",
     ],
@@ -403,7 +402,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "blue-green",
-      "more: new tasks start beside the old ones, and traffic switches or rolls back at once",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/blue-green.test.ts",
       "switches the traffic in one step, when the last task is in rotation (B1, O16)",
     ],
@@ -447,7 +446,7 @@ export const PARITY: readonly ParitySection[] = [
     ],
     [
       "max replicas per node in a start-first update",
-      "more: an update needs no spare node",
+      ABOVE,
       "packages/manager/src/leader/orchestrator/host-ports.test.ts",
       "are no reason for a start-first update to wait where replicas are limited",
     ],

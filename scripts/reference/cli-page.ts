@@ -92,9 +92,11 @@ function renderCommand(command: Command, described: Described): readonly string[
   ];
 }
 
-/** A single example without options only repeats the usage. */
+/** Examples that have only names, or only switches, repeat the usage and the table of options. */
 function isObvious(path: string, examples: string): boolean {
-  return examples.startsWith(path) && /^( \w[\w.:-]*)*$/.test(examples.slice(path.length));
+  const plain = /^( \w[\w.:-]*)*( --?[a-z-]+)*$/;
+  const lines = examples.split("\n");
+  return lines.every((line) => line.startsWith(path) && plain.test(line.slice(path.length)));
 }
 
 /** `skein ls` has the same name and description as `skein service ls`. */
@@ -107,7 +109,9 @@ function findLongForm(command: Command): Command | undefined {
 /** Tables of the arguments and the new options, then links to those that are described above. */
 function renderOptions(command: Command, described: Described): readonly string[] {
   const help = command.createHelp();
-  const options = help.visibleOptions(command).filter(({ long }) => long !== "--help");
+  const all = help.visibleOptions(command).filter(({ long }) => long !== "--help");
+  const pairs = findListOptions(all, described);
+  const options = all.filter((item) => !pairs.some(({ add, rm }) => item === add || item === rm));
   const groups = help.groupItems(options, options, (item) => item.helpGroupHeading ?? "Options:");
   const args = argumentRows(command).filter(
     (row) => !described.commonArguments.some((common) => isSameRow(row, common)),
@@ -133,8 +137,34 @@ function renderOptions(command: Command, described: Described): readonly string[
     ...filled.map(([title, rows]) =>
       table([title === "Options" ? "Name" : title, "Description"], rows),
     ),
+    ...renderListOptions(pairs),
     ...[...repeated].map(([first, names]) => `As for ${link(first)}: ${names.join(", ")}.`),
   ];
+}
+
+/** Options such as `--dns-add` and `--dns-rm`, which edit the list of an earlier option. */
+interface ListOptions {
+  readonly add: Option;
+  readonly rm: Option;
+  readonly original: string;
+}
+
+function findListOptions(options: readonly Option[], described: Described): readonly ListOptions[] {
+  const earlier = [...new Set(described.options.values())].flatMap((command) =>
+    command.options.map((option) => ({ command, option })),
+  );
+  return options.flatMap((add) => {
+    const rm = options.find(({ long }) => long === add.long?.replace(/-add$/, "-rm"));
+    const first = earlier.find(({ option }) => option.description === add.description);
+    if (rm === undefined || rm === add || first === undefined) return [];
+    const original = `[${code(`--${first.option.name()}`)}](${anchor(first.command)})`;
+    return [{ add, rm, original }];
+  });
+}
+
+function renderListOptions(pairs: readonly ListOptions[]): readonly string[] {
+  const rows = pairs.map(({ add, rm, original }) => [original, code(add.flags), code(rm.flags)]);
+  return rows.length === 0 ? [] : [table(["List", "Add an entry", "Remove an entry"], rows)];
 }
 
 /** Returns the first command that has this text, which may be the given one. */
@@ -179,8 +209,11 @@ function table(headings: readonly string[], rows: readonly (readonly string[])[]
 }
 
 function link(command: Command): string {
-  const path = getCommandPath(command);
-  return `[\`${path.slice("skein ".length)}\`](#${path.replaceAll(" ", "-")})`;
+  return `[${code(getCommandPath(command).slice("skein ".length))}](${anchor(command)})`;
+}
+
+function anchor(command: Command): string {
+  return `#${getCommandPath(command).replaceAll(" ", "-")}`;
 }
 
 function code(text: string): string {

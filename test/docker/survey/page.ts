@@ -26,7 +26,7 @@ export function renderPage(data: PageData): string {
     "Which of Docker's features Skein supports. A survey calls every endpoint, and runs the commands",
     `below with docker CLI ${data.client}. It uses a local cluster on the default plane, as root,`,
     "with services, an image and standalone containers. `yes` means that the request succeeded,",
-    "and the reason for a `no` is the cluster's error message.",
+    "and the reason for a `no` is from the cluster's error message.",
     "",
     `Endpoints: ${sum(endpoints)}. Commands and flags: ${sum(commands)}.`,
     "",
@@ -34,11 +34,11 @@ export function renderPage(data: PageData): string {
     "",
     "| Endpoint | Supported | Limitations and parameters, or the reason |",
     "|---|---|---|",
-    ...endpoints.map((row) => endpointRow(row, data)),
+    ...endpointRows(data),
     "",
     "## Commands and flags",
     "",
-    "Flags in the last column are supported. An unsupported or limited flag has its own row.",
+    "Flags in the last column are supported. The others follow their command.",
     "",
     "| Command or flag | Supported | Supported flags, or the reason |",
     "|---|---|---|",
@@ -47,14 +47,40 @@ export function renderPage(data: PageData): string {
   ].join("\n");
 }
 
-function endpointRow(row: Finding, { limited }: PageData): string {
-  if (row.verdict === "no") return `| \`${row.what}\` | no | ${cell(row.reason)} |`;
+function endpointRows({ survey, limited }: PageData): readonly string[] {
+  const rows = survey.endpoints.map((row) => ({ ...row, reason: describeEndpoint(row, limited) }));
+  return renderRows(rows, "");
+}
+
+function describeEndpoint(row: Finding, limited: PageData["limited"]): string {
+  if (row.verdict === "no") return row.reason;
   const notes = (DOCKER_QUERY_PARAMETERS[row.what as Endpoint] ?? []).map((name) => {
     const missing = limited[`${row.what} ${name}`];
     return missing === undefined ? `\`${name}\`` : `\`${name}\` (${missing})`;
   });
-  const reason = row.reason === "" ? "" : `${row.reason}${notes.length === 0 ? "" : ". "}`;
-  return `| \`${row.what}\` | ${row.verdict} | ${cell(`${reason}${notes.join(", ")}`)} |`;
+  return [row.reason, notes.join(", ")].filter((text) => text !== "").join(". ");
+}
+
+/** Findings with the same limitation share a row, in which only the first has the prefix. */
+function renderRows(findings: readonly Finding[], prefix: string): readonly string[] {
+  const rows = new Map<string, Finding>();
+  for (const row of findings) {
+    const id = row.verdict === "yes" ? row.what : `${row.verdict} ${row.reason}`;
+    const earlier = rows.get(id)?.what;
+    const what = earlier ? `${earlier}, \`${row.what}\`` : `\`${prefix}${row.what}\``;
+    rows.set(id, { ...row, what });
+  }
+  return [...rows.values()].map((row) => `| ${row.what} | ${row.verdict} | ${cell(row.reason)} |`);
+}
+
+/** The start of an error only repeats the command and the flag of its row. */
+function toFlagFinding(row: Finding, command: Finding): Finding {
+  const what = row.what.slice(command.what.length + 1);
+  const reason = row.reason.replace(
+    /Cannot [^:]+: (?:--[\w -]+ is not supported: )?(.)/,
+    (_all, first: string) => first.toUpperCase(),
+  );
+  return { ...row, what, reason };
 }
 
 function commandRows(commands: readonly Finding[]): readonly string[] {
@@ -62,16 +88,15 @@ function commandRows(commands: readonly Finding[]): readonly string[] {
   return commands
     .filter((row) => !isFlag(row))
     .flatMap((command) => {
-      const flags = commands.filter((row) => row.what.startsWith(`${command.what} --`));
-      const names = flags
-        .filter((row) => row.verdict === "yes")
-        .map((row) => `\`${row.what.slice(command.what.length + 1)}\``);
+      const flags = commands
+        .filter((row) => row.what.startsWith(`${command.what} --`))
+        .map((row) => toFlagFinding(row, command));
+      const names = flags.filter((row) => row.verdict === "yes").map((row) => `\`${row.what}\``);
+      const others = flags.filter((row) => row.verdict !== "yes");
       const text = command.verdict === "yes" ? names.join(", ") : cell(command.reason);
       return [
         `| \`docker ${command.what}\` | ${command.verdict} | ${text} |`,
-        ...flags
-          .filter((row) => row.verdict !== "yes")
-          .map((row) => `| \`docker ${row.what}\` | ${row.verdict} | ${cell(row.reason)} |`),
+        ...renderRows(others, `docker ${command.what} `),
       ];
     });
 }

@@ -68,9 +68,16 @@ export function renderComposeReference(): string {
   return `${INTRO}\n## A service\n\n${table(COMPOSE_SERVICE_KEYS)}\n${deploy}`;
 }
 
+/** Keys with the same note share a row. */
 function table(keys: Readonly<Record<string, ComposeKeySupport>>): string {
-  const rows = Object.entries(keys).map(
-    ([key, { support, note }]) => `| \`${key}\` | ${support} | ${note} |`,
+  const groups = new Map<string, ComposeKeySupport & { readonly names: readonly string[] }>();
+  for (const [key, row] of Object.entries(keys)) {
+    const id = `${row.support} ${row.note || key}`;
+    groups.set(id, { ...row, names: [...(groups.get(id)?.names ?? []), `\`${key}\``] });
+  }
+
+  const rows = [...groups.values()].map(
+    ({ names, support, note }) => `| ${names.join(", ")} | ${support} | ${note} |`,
   );
   return `| Key | Supported | Note |\n|---|---|---|\n${rows.join("\n")}\n`;
 }
