@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
+import { NODE_VERSION_DEFAULT } from "../../packages/cli/src/build/node-version.ts";
 import { grantIds } from "../images/support/grant-ids.ts";
 import { startRealRegistry } from "../images/support/real-registry.ts";
 import { NOBODY } from "../kernel/rootless.ts";
@@ -23,7 +24,7 @@ import { HERE, makeContexts, NPM_PACKAGES, servePackages } from "./materials.ts"
 const WAIT_MS = 300_000;
 /** In build order: each image follows its base images. */
 const IMAGES = ["debian", "nginx", "postgres", "node", "redis", "vote", "worker", "result"];
-const NODE_IMAGE = `node:${Number.parseInt(process.versions.node, 10)}-slim`;
+const NODE_IMAGE = `node:${NODE_VERSION_DEFAULT}-slim`;
 
 /** Runs a client on the socket in `stateDir`, and returns what it printed. */
 function createClient(stateDir: string, program?: string) {

@@ -59,6 +59,22 @@ describe("what is sent to a builder", () => {
     expect(readBuildContext({ directory }).dockerfile).to.match(order);
   });
 
+  for (const [node, nvmrc, version] of [
+    [undefined, "", 24],
+    [">=18", "lts/*\n", 24],
+    ["latest", "", 24],
+    [">=18", "\ufeff# as in CI\r\nv22.11.0\r\n", 22],
+    ["^20.11.1", "22", 20],
+    ["^18 || ^20", "", 20],
+    [">=25", "", 26],
+    ["v23.1.0", "", 23],
+  ] as const) {
+    it(`takes Node.js ${version} for engines ${node} and .nvmrc ${JSON.stringify(nvmrc)}`, () => {
+      write({ "package.json": { engines: { node } }, ".nvmrc": nvmrc });
+      expect(readBuildContext({ directory }).dockerfile).to.include(`node:${version}-slim`);
+    });
+  }
+
   it("ends an app at SIGTERM only if it has no handler of its own", () => {
     write({ "server.js": "" });
     const [, script] =

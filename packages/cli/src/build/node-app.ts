@@ -1,9 +1,11 @@
 /** Generates a Dockerfile for a Node.js app that has none. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "@skein/common/decode-text";
 import { errorMessage } from "@skein/common/error-message";
 import { fail, ok, type Result } from "@skein/common/result";
 import * as v from "valibot";
+import { chooseNodeVersion } from "./node-version.ts";
 
 /** Files that are reinstalled or usually hold passwords. A .dockerignore can override this. */
 export const NODE_APP_IGNORE_PATTERNS = [
@@ -47,13 +49,14 @@ export function generateNodeDockerfile(directory: string): string {
   const read = readNodeManifest(directory);
   if (!read.ok) throw new Error(read.error);
   const manifest = read.value;
-  // A range such as ">=18" pins no version, so this process's Node.js version is used.
-  const [, pinned] = /^[~^v]?(\d+)[\d.x]*$/.exec(manifest.engines["node"] ?? "") ?? [];
+
+  const versionFile = readVersionFile(directory);
+  const version = chooseNodeVersion({ engines: manifest.engines["node"], versionFile });
   const [program, ...args] = findStartCommand(manifest, has) ?? ["node", "."];
   const isDirect = program === "node";
   const command = [program, ...(isDirect ? ["--require", STOP_SCRIPT] : []), ...args];
   const lines = [
-    `ARG NODE_IMAGE=node:${pinned ?? Number.parseInt(process.versions.node, 10)}-slim`,
+    `ARG NODE_IMAGE=node:${version}-slim`,
     "FROM $NODE_IMAGE AS build",
     "WORKDIR /app",
     ...installSteps(manifest, has),
@@ -67,6 +70,14 @@ export function generateNodeDockerfile(directory: string): string {
     `CMD ${JSON.stringify(command)}`,
   ];
   return `${lines.join("\n")}\n`;
+}
+
+function readVersionFile(directory: string): string {
+  const name = [".nvmrc", ".node-version"].find((each) => existsSync(join(directory, each)));
+  if (name === undefined) return "";
+  const text = decodeText(readFileSync(join(directory, name)));
+  if (!text.ok) throw new Error(`${name}: ${text.error}`);
+  return text.value;
 }
 
 /** Without a package.json, the manifest is empty. */
