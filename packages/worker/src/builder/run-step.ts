@@ -12,6 +12,7 @@ import { probeCrun } from "@skein/common/system/preflight/probes";
 import { CRUN_GLOBAL_ARGS } from "../engine/container/container.ts";
 import type { ContainerUser } from "../engine/container/passwd.ts";
 import type { PlannedMount } from "../engine/mounts/mount-plan.ts";
+import { listMaskedPaths } from "../images/masked-paths.ts";
 import { buildOciConfig } from "../images/runtime-config.ts";
 import type { BuildEnvironment, BuildFileStep, LayerStack } from "./file-step.ts";
 import { findUserInRoot } from "./file-step.ts";
@@ -178,6 +179,7 @@ export class DockerfileRunStep implements BuildFileStep {
       env,
       user,
       mounts,
+      maskedPaths: listMaskedPaths(),
       isRoot: hasManyIds,
       architecture: process.arch,
       // The step shares the node's network and must not capture its packets.

@@ -44,6 +44,7 @@ import { removeDeviceNodes } from "./device-nodes.ts";
 import { checkImageStopSignal, inheritFromImage } from "./image-defaults.ts";
 import { listImageLayers, readCachedImageConfig } from "./image-layers.ts";
 import { orderOverlayLayers } from "./lower-layers.ts";
+import { listMaskedPaths } from "./masked-paths.ts";
 import { resolveMountTargets } from "./mount-targets.ts";
 import { buildOciConfig, type ContainerPlan } from "./runtime-config.ts";
 import { stageMounts } from "./staged-mounts.ts";
@@ -174,6 +175,7 @@ async function writeConfig(
     architecture: process.arch,
     readOnly: spec.readOnly === true,
     mounts: staged.mounts,
+    maskedPaths: listMaskedPaths(),
     textFile,
     isDirectory: (source) => directories.has(source),
     sysctls: spec.sysctls ?? {},

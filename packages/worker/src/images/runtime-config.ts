@@ -22,6 +22,7 @@ export interface ContainerPlan {
   readonly readOnly: boolean;
   readonly hostname: string;
   readonly mounts: readonly PlannedMount[];
+  readonly maskedPaths: readonly string[];
   readonly textFile: (at: number) => string;
   readonly isDirectory: (source: string) => boolean;
   readonly sysctls: Readonly<Record<string, string>>;
@@ -39,10 +40,6 @@ const CAPABILITIES = (
   .split(" ")
   .map((name) => `CAP_${name}`);
 
-const MASKED = (
-  "/proc/acpi /proc/asound /proc/kcore /proc/keys /proc/latency_stats /proc/sched_debug " +
-  "/proc/scsi /proc/timer_list /proc/timer_stats /sys/devices/virtual/powercap /sys/firmware"
-).split(" ");
 const READ_ONLY = "/proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger".split(" ");
 
 /** `all` lists the capabilities that "ALL" stands for on this node. */
@@ -75,7 +72,7 @@ export function buildOciConfig(plan: ContainerPlan, all: readonly string[]): obj
       }),
       // A private root would cut every mount off from the node, whatever its own options say.
       ...(plan.mounts.some(isSlave) ? { rootfsPropagation: "rslave" } : {}),
-      maskedPaths: MASKED,
+      maskedPaths: plan.maskedPaths,
       readonlyPaths: READ_ONLY,
     },
   };
