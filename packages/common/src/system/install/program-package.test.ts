@@ -38,9 +38,14 @@ describe("Skein's own package", () => {
     expect(other).not.to.equal(await buildOrReason(await tarball()));
   });
 
+  it("may have a scoped name", async () => {
+    const manifest = JSON.stringify({ ...MANIFEST, name: "@a-team/skein" });
+    expect(await buildOrReason(await tarball({ "package.json": manifest }))).to.match(/^1\.2\.3-/);
+  });
+
   it("is refused with a path or version that leaves its directory, or another name", async () => {
     expect(await buildOrReason(await tarball({ "../x": "" }))).to.include("not a plain file");
-    for (const change of [{ version: "1/../x" }, { name: "other" }]) {
+    for (const change of [{ version: "1/../x" }, { name: "other" }, { name: "@skein/cli" }]) {
       const bytes = await tarball({ "package.json": JSON.stringify({ ...MANIFEST, ...change }) });
       expect(await buildOrReason(bytes)).to.include("not a Skein package");
     }

@@ -22,7 +22,7 @@ export const CLI_SCRIPT_PATH = "packages/cli/bin/skein";
 const MANIFEST = "package.json";
 
 const manifestSchema = v.object({
-  name: v.literal("skein"),
+  name: v.pipe(v.string(), v.regex(/^(@[\w.-]+\/)?skein$/)),
   version: v.pipe(v.string(), v.regex(/^\d[\w.+-]{0,63}$/)),
   files: v.array(v.string()),
 });
