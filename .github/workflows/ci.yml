@@ -34,6 +34,10 @@ jobs:
           persist-credentials: false
       - name: Give the checkout to root, or git refuses to read it
         run: chown -R root:root .
+      - name: Allow user namespaces, which the runner's kernel denies to ordinary users
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e $setting ] || echo 0 >$setting
       - name: Install micromamba, which fetches Compose 2 and the newest Node.js
         uses: mamba-org/setup-micromamba@v2
         with:
