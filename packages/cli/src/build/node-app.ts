@@ -76,7 +76,7 @@ function readVersionFile(directory: string): string {
   const name = [".nvmrc", ".node-version"].find((each) => existsSync(join(directory, each)));
   if (name === undefined) return "";
   const text = decodeText(readFileSync(join(directory, name)));
-  if (!text.ok) throw new Error(`${name}: ${text.error}`);
+  if (!text.ok) throw new Error(`${name} ${text.error}`);
   return text.value;
 }
 
