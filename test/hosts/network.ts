@@ -69,6 +69,11 @@ export class BridgedHosts {
     await ip(`-n ${this.#space(at)} address add ${address}${device("eth0")}`);
   }
 
+  /** Gives the bridge, and so the test's own process, another address. */
+  async addOutsideAddress(address: string): Promise<void> {
+    await ip(`address add ${address}/24 dev ${this.#name}`);
+  }
+
   /** Translates the destination of the host's connections, as a NAT router on their way would. */
   async forward(at: number, { from, to }: { from: string; to: string }): Promise<void> {
     const rules = `

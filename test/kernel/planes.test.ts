@@ -28,6 +28,8 @@ const DEADLINE_MS = 60_000;
 const ATTEMPTS_MAX = 20;
 /** The published ports. db is only on the encrypted network. */
 const PUBLISHED: Readonly<Record<string, number>> = { web: 8080, db: 8081 };
+/** Of the inner source and destination in a VXLAN packet, in bytes from its UDP header. */
+const INNER_ADDRESS_OFFSETS = [42, 46];
 
 interface EngineNode {
   readonly ID: string;
@@ -490,24 +492,34 @@ for (const mode of selectRows({
         const counted = machines.map((_, at) => run(at + 1, "nft list counter ip wire clear"));
         return counted.reduce((sum, text) => sum + Number(/packets (\d+)/.exec(text)?.[1]), 0);
       };
-      const visitDb = ({ address }: Machine) => visit(address, false, "db");
+      // Only this client's packets count. Path probes and other networks use the tunnel too.
+      const client = hosts.address(253);
+      await hosts.addOutsideAddress(client);
+      const agent = new Agent({ localAddress: client });
+      const visitDb = ({ address }: Machine) => visit(address, agent, "db");
       await until(DEADLINE_MS, "every machine answers for db", async () => {
         return (await Promise.all(machines.map(visitDb))).every((response) =>
           response.startsWith("db.1 "),
         );
       });
+
+      const hex = Buffer.from(client.split(".").map(Number)).toString("hex");
       for (const at of [1, 2, 3]) {
         run(at, "nft add table ip wire");
         run(at, "nft add counter ip wire clear");
         run(at, "nft add chain ip wire out { type filter hook output priority 0 ; }");
-        run(at, "nft add rule ip wire out oifname eth0 udp dport 4789 counter name clear");
+        for (const offset of INNER_ADDRESS_OFFSETS) {
+          const match = `oifname eth0 udp dport 4789 @th,${offset * 8},32 0x${hex}`;
+          run(at, `nft add rule ip wire out ${match} counter name clear`);
+        }
       }
+
       for (const machine of machines) {
-        expect(await visitDb(machine), machine.name).to.equal(`db.1 ${hosts.address(254)}`);
+        expect(await visitDb(machine), machine.name).to.equal(`db.1 ${client}`);
       }
       expect(onWire()).to.equal(0);
       // As a control, check that unencrypted traffic is counted.
-      await Promise.all([1, 2, 3].map(() => visit(first.address)));
+      await Promise.all([1, 2, 3].map(() => visit(first.address, agent)));
       expect(onWire()).to.be.above(0);
     });
 
