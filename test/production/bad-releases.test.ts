@@ -1,23 +1,34 @@
-/** Every kind of bad release, with the production page's file and a worker, on three servers. */
+/**
+ * Every kind of bad release, with the production page's file and a worker, on three servers.
+ * Skein's last release creates the cluster, the stack, its standby and a backup.
+ */
 import { once } from "node:events";
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
+import type { ApiTask } from "@skein/common/api/objects";
+import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
+import { must } from "@skein/common/assert";
+import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BAD_RELEASES, FAULTY_APP, getLoad, type Release } from "../support/bad-releases.ts";
+import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { pause } from "../support/wait.ts";
 import * as materials from "./materials.ts";
 import { ALL, DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
 
 const CERTIFICATE_SECONDS = 86_400;
 const CLIENT_TIMEOUT_MS = 8000;
+const LAST_RELEASE = must(RELEASES.at(-1), "a release");
 
 describe("a release in production", function () {
   this.timeout(3 * DEADLINE_MS);
   const site = useSite(CERTIFICATE_SECONDS);
+  let old: BuiltRelease | undefined;
+  after(() => old?.remove());
 
-  function deploy(version: number, release: Release): Promise<string> {
+  function deploy(version: number, release: Release, skein = "skein"): Promise<string> {
     materials.writeFiles(site.app, { "release.json": JSON.stringify({ version, ...release }) });
-    return site.laptop("skein stack deploy shop && echo exit 0 || echo exit $?");
+    return site.laptop(`${skein} stack deploy shop && echo exit 0 || echo exit $?`);
   }
 
   async function visit(turn: number): Promise<string> {
@@ -29,13 +40,13 @@ describe("a release in production", function () {
     return `${response.statusCode} ${await text(response)}`;
   }
 
-  async function deployWithVisitors(version: number, release: Release) {
+  async function withVisitors(action: () => Promise<string>, release: Release = {}) {
     const visits: Promise<string>[] = [];
     const timer = setInterval(
       () => visits.push(visit(visits.length).catch(String)),
       getLoad(release).pauseMs,
     );
-    const output = await deploy(version, release)
+    const output = await action()
       .finally(() => pause(1000))
       .finally(() => clearInterval(timer));
     const lost = (await Promise.all(visits)).filter((response) => !response.startsWith("200 "));
@@ -50,8 +61,21 @@ describe("a release in production", function () {
     expect(files).to.equal(JSON.stringify({ version }).repeat(4));
   }
 
+  function query(sql: string): Promise<string> {
+    return site.laptop(`skein exec shop_web.1 ./sql '${sql}'`);
+  }
+
+  async function listProcesses(): Promise<readonly string[]> {
+    const tasks = await site.server(1).get<readonly ApiTask[]>("/tasks");
+    return tasks
+      .filter(({ Status }) => Status.State === "running")
+      .map(({ ID, Status }) => `${ID} ${Status.ContainerStatus?.PID}`);
+  }
+
   before("version 1", async () => {
-    await site.createCluster();
+    if (hasRelease(LAST_RELEASE)) old = buildRelease(LAST_RELEASE);
+    const skein = old ? `${old.root}/packages/cli/bin/skein` : "skein";
+    await site.createCluster(old?.root);
     await site.importPostgres();
     await site.selectPebble();
     materials.writeApp(site.app, 1, "");
@@ -68,14 +92,33 @@ describe("a release in production", function () {
     const depends_on = { migrate: { condition: "service_completed_successfully" } };
     const worker = { build: ".", image: "shop", command: "./work", depends_on, volumes };
     materials.writeOverride(site.app, { services: { web, worker, migrate: { volumes } } });
-    const output = await deploy(1, {});
+    const output = await deploy(1, {}, skein);
     expect(output, output).to.match(/exit 0\n$/);
     for (const at of ALL) await poll("a certificate", () => visit(at));
+
+    await query("CREATE TABLE orders AS SELECT 7 AS n");
+    await site.laptop(`${skein} backup --to ${site.home}/bucket`);
+    await poll("a standby", () => site.laptop(`${skein} volume snapshot shop_data`));
+  });
+
+  it("follows an upgrade of Skein that restarts no task and costs no request", async function () {
+    if (old === undefined) this.skip();
+    const before = await listProcesses();
+    expect(before).to.have.length(5);
+
+    for (const at of ALL) {
+      const upgrade = `skein upgrade --node server-${at} ${findPackageRoot()}`;
+      const { output, lost } = await withVisitors(() => site.server(1).sh(upgrade));
+      expect(output).to.include("Upgraded 1 machine");
+      expect(lost).to.deep.equal([]);
+      await poll("a snapshot", () => site.laptop("skein volume snapshot shop_data"));
+    }
+    expect(await listProcesses()).to.have.members(before);
   });
 
   for (const [kind, release] of Object.entries(BAD_RELEASES)) {
     it(`that ${kind} is undone, and costs few requests`, async () => {
-      const { output, lost } = await deployWithVisitors(2, release);
+      const { output, lost } = await withVisitors(() => deploy(2, release), release);
       expect(output, output).to.match(/exit 1\n$/);
       expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(release).lostMax);
       // While a failed task waits for its open requests, its slot's name still leads to it.
@@ -84,9 +127,17 @@ describe("a release in production", function () {
   }
 
   it("that is good succeeds after them, and costs no request", async () => {
-    const { output, lost } = await deployWithVisitors(3, {});
+    const { output, lost } = await withVisitors(() => deploy(3, {}));
     expect(output, output).to.match(/shop_web: the trial has ended: 0 of \d+ requests.*exit 0\n$/s);
     expect(lost).to.deep.equal([]);
     await expectVersion(3);
+  });
+
+  it("leaves the data, the standby and the backups intact", async () => {
+    expect(await query("SELECT n FROM orders")).to.equal("7\n");
+    await site.laptop("skein backup --now; skein backup --verify");
+    const { sets } = await site.server(1).get<VolumeSetList>("/skein/v1/volume-sets");
+    expect(sets.map(({ standby }) => standby?.node)).to.match(/^server-\d$/);
+    expect(sets.flatMap(({ retired }) => retired)).to.deep.equal([]);
   });
 });
