@@ -54,11 +54,11 @@ for (const [kind, layout] of ROWS) {
 
     it("follows the README", async () => {
       expect([...README.keys()]).to.deep.equal([
-        "Skein",
+        "Start a cluster",
         "Add a second machine",
         "Install as a package",
       ]);
-      const shown = README.get("Skein") ?? [];
+      const shown = README.get("Start a cluster") ?? [];
       const steps = kind === "mac" ? shown.map(withoutInstall) : shown;
       await follow(steps.slice(0, 1));
       if (layout.role) await pi.join(layout);
