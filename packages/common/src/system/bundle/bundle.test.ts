@@ -175,7 +175,7 @@ describe("bundles on disk", () => {
         })(),
       );
       const read = await readBundleArchive(endless, () => Promise.resolve());
-      expect(read.ok ? "" : read.error).to.include("header is too long");
+      expect(read.ok ? "" : read.error).to.match(/header is too long|Header exceeds max size/);
       expect(sent).to.be.lessThan(100);
     });
 
