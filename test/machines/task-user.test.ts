@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { expect } from "chai";
 import { type Headers, pack } from "tar-stream";
+import { whyNotRootless } from "../kernel/rootless.ts";
 import { Machine } from "../support/machine.ts";
 import { taskDirectory } from "../support/task-directory.ts";
 import { eventually, until } from "../support/wait.ts";
@@ -224,6 +225,22 @@ describe("a task's own user", function () {
   });
 
   /** Polls, because a task can print before its node lists it as running. */
+  it("may be named on a worker without root, if it is the worker's", async function () {
+    const problem = whyNotRootless();
+    if (problem !== "") skip(this, problem);
+    const address = machine.address.replace(/\d+$/, "2");
+    const rootless = await new Machine(2, { address, inside: [], uid: NOBODY }).start();
+    try {
+      await rootless.init();
+      const run = "run --name own --user nobody -v data:/data --workdir / --health-cmd true";
+      const ran = await rootless.skein(...run.split(" "), "--", "sleep", "3000");
+      expect(ran.code, ran.text).to.equal(0);
+      expect((await rootless.skein("exec", "own.1", "id", "-u")).text).to.equal(`${NOBODY}\n`);
+    } finally {
+      await rootless.remove();
+    }
+  });
+
   function containerOf(service: string): Promise<Container> {
     return until(DEADLINE_MS, "its container", async () => {
       const { body } = await machine.request("GET /containers/json");

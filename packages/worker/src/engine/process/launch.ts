@@ -87,13 +87,14 @@ function buildPrivilegedPrefix(
     commands.length === 0
       ? []
       : ["/bin/sh", "-c", [HELPER_FAILED_TRAP, ...commands, 'exec "$@"'].join("; "), "sh"];
-  const isOwner = user !== undefined && rights.length === 0;
+  // A worker without root has only its own user, which its user namespace maps to root.
+  const isOwner = user !== undefined && rights.length === 0 && process.getuid?.() === 0;
   if (nsenter !== undefined) {
     const owner = isOwner ? [`--setgid=${user.gid}`, `--setuid=${user.uid}`] : [];
     return [...enter, ...nsenter.command, ...owner, "--", ...rights];
   }
   // Without a helper, `spawn` switches the user.
-  if (!isOwner || enter.length === 0 || process.getuid?.() !== 0) return [...enter, ...rights];
+  if (!isOwner || enter.length === 0) return [...enter, ...rights];
   const ids = [`--reuid=${user.uid}`, `--regid=${user.gid}`, "--clear-groups"];
   return [...enter, findHostTool("setpriv"), ...ids, "--"];
 }
