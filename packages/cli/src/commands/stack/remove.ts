@@ -80,26 +80,29 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     .flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [])
     .filter((mount) => textAt(mount, "VolumeOptions", "Labels", STACK_LABEL) !== stack)
     .map((mount) => textAt(mount, "Source"));
-  const explainKept = (copy: ListedCopy): string | undefined => {
+  // A restored volume has the label of its source, so a deletion needs both a name and the label.
+  const seemsOwn = ({ volume, slots, services: users }: ListedCopy): boolean =>
+    [volume, ...slots, ...users].some((name) => name.startsWith(`${stack}_`));
+  const explainKept = (copy: ListedCopy, label = stack): string | undefined => {
     if (external.includes(copy.volume)) return "it is external";
     if (copy.copyState === "retired") return "it is a retired copy (see skein volume ls)";
     const other = copy.services.find((service) => !own.includes(service));
-    return other && `service ${other} names it`;
+    if (other !== undefined) return `service ${other} names it`;
+    if (label !== stack) return `it comes from stack ${label}`;
+    return seemsOwn(copy) ? undefined : "it may have been restored for another use";
   };
 
   const machines = orFail(await listMachines(api, "volumes"), what);
   const found: StackVolumes = { copies: [], errors: [] };
   for (const copy of (await fetchVolumeList(api, what)).copies) {
-    const { volume, node, nodeId, slots, copyState } = copy;
+    const { volume, node, nodeId, copyState } = copy;
     const info = machines.find(({ id }) => id === nodeId)?.info;
     const onDisk = info?.ok ? info.value.volumes?.find(({ name }) => name === volume) : undefined;
     const isLost = info === undefined || copyState === "missing" || (info.ok && !onDisk);
-    // Without the label, names are enough for a message, but never for a deletion.
-    const seemsOwn = [volume, ...slots].some((name) => name.startsWith(`${stack}_`));
-    const isOwn = onDisk?.stack === undefined ? seemsOwn : onDisk.stack === stack;
-    if (isLost || !isOwn) continue;
+    const isRelated = onDisk?.stack === stack || (onDisk?.stack !== "" && seemsOwn(copy));
+    if (isLost || !isRelated) continue;
 
-    const reason = explainKept(copy);
+    const reason = explainKept(copy, onDisk?.stack);
     const fault = info.ok ? "it runs an earlier release" : info.error;
     if (reason !== undefined) printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
     else if (onDisk?.stack === stack) found.copies.push(copy);
