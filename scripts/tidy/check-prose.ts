@@ -5,7 +5,12 @@ import type { Finding } from "./finding.ts";
 /** The text of every page, by its path from the root. */
 type Pages = ReadonlyMap<string, string>;
 
-const HISTORY_PAGES = ["docs/operations/versions.md", "CHANGELOG.md"];
+const HISTORY_PAGES = [
+  "docs/operations/versions.md",
+  "CHANGELOG.md",
+  // Some benchmarks have the last release as their peer.
+  "docs/reference/benchmarks.md",
+];
 
 /** Three numbers that are no part of an address, of a longer version, or of `name@1.2.3`. */
 const VERSION = /(?<![\d.@])\d+(?:\.(?:0|[1-9]\d*)){2}(?!\.?\d)/g;
