@@ -201,7 +201,7 @@ function buildKey() {
 function sources(directory) {
   return listed(directory).flatMap((name) => {
     const path = join(directory, name);
-    if (name.endsWith(".test.ts")) return [];
+    if (/\.test\.ts$|(^|\.)testing(\.ts)?$/.test(name)) return [];
     return statSync(join(ROOT, path), { throwIfNoEntry: false })?.isDirectory()
       ? sources(path)
       : [path];

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { findFiles } from "./test/find-files.ts";
+import { isTestCode } from "./tidy/zones.ts";
 
 const DELETE = String.raw`(?<!never |not )\b(?:delete|remove|wipe|erase|clear)`;
 const FILES = "(?:manager|volumes|backups)/|member.json";
@@ -39,7 +40,7 @@ describe("advice to delete data", () => {
     const files = findFiles("packages/*/src/**/*.ts", "docs/**/*.md", "README.md");
     expect(files).to.include("docs/reference/errors.md");
     const found = files
-      .filter((file) => !file.endsWith(".test.ts"))
+      .filter((file) => !isTestCode(file))
       .flatMap((file) => findAdvice(readFileSync(file, "utf8")).map((text) => `${file}: ${text}`));
     expect(found).to.deep.equal([]);
   });

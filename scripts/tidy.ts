@@ -13,6 +13,7 @@ import { checkHistory, checkLengths } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
 import { type Import, listImports } from "./tidy/imports.ts";
+import { zoneOf } from "./tidy/zones.ts";
 
 const files = findFiles("**");
 const read = (path: string): string => readFileSync(path, "utf8");
@@ -27,7 +28,7 @@ for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
   findings.push(...checkFile(source));
   if (path.startsWith("packages/")) graph.set(path, listImports(source));
 }
-const production = files.filter((path) => /^packages\/.*(?<!\.test)\.tsx?$/.test(path));
+const production = files.filter((path) => /^packages\/.*\.tsx?$/.test(path) && zoneOf(path) !== "test");
 const sources = new Map(production.map((path) => [path, read(path)]));
 findings.push(
   ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),

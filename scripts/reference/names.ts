@@ -1,11 +1,12 @@
 /** Finds the labels, environment variables, error codes and metrics in the product's source. */
 import { readFileSync } from "node:fs";
 import { findFiles } from "../test/find-files.ts";
+import { isTestCode } from "../tidy/zones.ts";
 
 /** Returns all source files except tests as one text, without comment lines. */
 export function readSource(): string {
   return findFiles("packages/*/src/**/*.ts", "packages/worker/preload/**")
-    .filter((path) => !path.endsWith(".test.ts"))
+    .filter((path) => !isTestCode(path))
     .map((path) => readFileSync(path, "utf8"))
     .join("\n")
     .replace(/^\s*(\/\/|\/\*|\*).*\n/gm, "");

@@ -4,6 +4,7 @@ import { checkFile, parseSource } from "./check-file.ts";
 const CORE = "packages/manager/src/raft/election.ts";
 const SHELL = "packages/manager/src/api/shell/server.ts";
 const TEST = "packages/manager/src/raft/election.test.ts";
+const FIXTURE = "packages/manager/src/raft/election.testing.ts";
 const HEAD = "/** What it is. */\n";
 
 interface Row {
@@ -44,7 +45,7 @@ const rows: readonly Row[] = [
     'run(["find", a, "-delete"]);',
   ].map((text) => ({ name: text, path: SHELL, text, rules: ["remove-tree"] })),
   { name: "removal of a file", path: SHELL, text: "rm(a, { force: true });", rules: [] },
-  { name: "removal in a test", path: TEST, text: "rm(a, { recursive: true });", rules: [] },
+  { name: "removal in a test", path: FIXTURE, text: "rm(a, { recursive: true });", rules: [] },
   {
     name: "more removals than a file is allowed",
     path: "packages/worker/src/builder/workspace.ts",
@@ -90,7 +91,7 @@ const rows: readonly Row[] = [
   },
   {
     name: "a test to anything",
-    path: TEST,
+    path: FIXTURE,
     text: 'import { a } from "@skein/worker/agent/agent";',
     rules: [],
   },
@@ -145,10 +146,15 @@ const rows: readonly Row[] = [
     rules: [],
   },
   { name: "a long file", text: "export {};\n".repeat(600), rules: ["file-length"] },
+  { name: "a test", path: TEST, text: "describe('a', () => it('b', c));", rules: [] },
+  { name: "a test file without a test", path: TEST, text: "// it('a', b);", rules: ["no-test"] },
+  { name: "an imported test", path: FIXTURE, text: 'import "./a.test.ts";', rules: ["import"] },
+  { name: "a fixture in the product", text: 'import "./a.testing.ts";', rules: ["import"] },
+  { name: "a pure fixture in the product", text: 'import "./testing/a.ts";', rules: ["import"] },
   { name: "it.only", path: TEST, text: "it.only('a', () => {});", rules: ["only"] },
-  { name: "process.kill", path: TEST, text: "process.kill(pid);", rules: ["kill"] },
+  { name: "process.kill", path: FIXTURE, text: "process.kill(pid);", rules: ["kill"] },
   { name: "its own signal", path: SHELL, text: "process.kill(process.pid);", rules: [] },
-  { name: "a long describe", path: TEST, text: longDescribe(100), rules: [] },
+  { name: "a long describe", path: FIXTURE, text: longDescribe(100), rules: [] },
 ];
 
 describe("tidy", () => {

@@ -43,6 +43,9 @@ export function checkFile(source: ts.SourceFile): readonly Finding[] {
   checkLines(path, zone, text, findings);
   if (zone === "core") checkHeader(context);
   if (zone !== "test") checkRemovals(context);
+  if (path.endsWith(".test.ts") && !definesTest(source)) {
+    add(source, "no-test", "it has no test: name a package's fixture NAME.testing.ts");
+  }
   const visit = (node: ts.Node): void => {
     checkNode(context, node);
     ts.forEachChild(node, visit);
@@ -154,6 +157,11 @@ function checkBans({ add, zone }: Context, node: ts.Node): void {
   if (zone === "test" && named?.name.text === "only" && isTestCall(named.expression)) {
     add(node, "only", "remove it: the other tests would not run");
   }
+}
+
+function definesTest(node: ts.Node): boolean {
+  if (ts.isCallExpression(node) && /^it(\.|$)/.test(node.expression.getText())) return true;
+  return ts.forEachChild(node, definesTest) === true;
 }
 
 function isTestCall(node: ts.Expression): boolean {

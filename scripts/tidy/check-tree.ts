@@ -1,13 +1,14 @@
 /** Rules that need several files at once. Each takes the production sources by path. */
 import { dirname } from "node:path/posix";
 import type { Finding } from "./finding.ts";
+import { isTestCode } from "./zones.ts";
 
 type Sources = ReadonlyMap<string, string>;
 
 /** A folder exports a name once. Builders for tests are exempt. */
 export function checkNames(sources: Sources): readonly Finding[] {
   const declaration = /^export (?:async )?(?:function\*?|class|interface|type|const) (\w+)/gm;
-  const product = [...sources].filter(([path]) => !/[./]testing[./]/.test(path));
+  const product = [...sources].filter(([path]) => !isTestCode(path));
   return repeats(product, declaration, dirname).map(({ path, word, first }) =>
     finding(path, "name", `${word} is exported by ${first} too: share it, or rename one`),
   );

@@ -3,7 +3,7 @@
  */
 import { dirname, join } from "node:path/posix";
 import ts from "@typescript/typescript6";
-import { isUpward, PACKAGE_IMPORTS, packageOf, zoneOf } from "./zones.ts";
+import { isTestCode, isUpward, PACKAGE_IMPORTS, packageOf, zoneOf } from "./zones.ts";
 
 export interface Import {
   readonly target: string;
@@ -48,6 +48,7 @@ export function checkImport(path: string, specifier: string): string | undefined
   }
   const target = targetPath(path, specifier);
   if (target === undefined) return undefined;
+  if (target.endsWith(".test.ts")) return "nothing imports a test: move what both need to a fixture";
   const own = packageOf(path);
   const other = packageOf(target);
   if (own !== undefined && (target.startsWith("test/") || target.startsWith("scripts/"))) {
@@ -60,7 +61,9 @@ export function checkImport(path: string, specifier: string): string | undefined
   if (from === "core" && ["shell", "page"].includes(zoneOf(target))) {
     return "the core never imports the shell";
   }
-  if (zoneOf(target) === "test") return "production code never imports a test";
+  if (zoneOf(target) === "test" || (isTestCode(target) && !isTestCode(path))) {
+    return "production code never imports test code";
+  }
   if (isUpward(path, target)) return `${target} stands above: see FOLDERS in scripts/tidy/zones.ts`;
   return undefined;
 }

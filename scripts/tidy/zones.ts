@@ -77,8 +77,16 @@ function isInShellFolder(path: string): boolean {
   return pure !== undefined && !pure.includes(name) && !pure.includes(name.replace(/[^/]+$/, "*"));
 }
 
+/** In a package, a fixture is `NAME.testing.ts`, `testing.ts`, or a file in `testing/`. */
+export function isTestCode(path: string): boolean {
+  return /^test\/|\.test\.ts$|[./]testing(\.ts$|\/)/.test(path);
+}
+
+/** These fixtures must give the same result from the same seed, so they are checked as core. */
+const PURE_FIXTURES = /\/src\/(raft\/testing\/|store\/.*testing\.ts$|agent\/testing\.ts$)/;
+
 export function zoneOf(path: string): Zone {
-  if (path.endsWith(".test.ts") || path.startsWith("test/")) return "test";
+  if (isTestCode(path) && !PURE_FIXTURES.test(path)) return "test";
   if (path.startsWith("scripts/")) return "script";
   if (path.startsWith("packages/cli/")) return "cli";
   if (path.startsWith("packages/dashboard/src/page/")) return "page";

@@ -14,22 +14,7 @@ import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
 import { pause } from "../support/wait.ts";
-import { asOlder } from "./older-cli.ts";
-
-export interface Recorded {
-  readonly argv: readonly string[];
-  readonly exit: number;
-  /** If absent, only the exit code is compared: the step substitutes for a recorded command. */
-  readonly out?: string;
-  readonly err?: string;
-  readonly stdin?: string;
-  /** Ignores progress lines. The CLI waits for services in turn, so they depend on timing. */
-  readonly anyProgress?: true;
-  /** Sends the command to this node's socket. */
-  readonly node?: string;
-  /** Transforms the lines before they are compared. */
-  readonly shape?: (lines: readonly string[]) => readonly string[];
-}
+import { asOlder, type Recorded } from "./older-cli.ts";
 
 const FIXTURES = fileURLToPath(new URL("../fixtures/docker-cli", import.meta.url));
 const SESSIONS = [

@@ -2,7 +2,21 @@
  * The sessions were recorded with docker CLI 28. This file lists the messages that 20.10 words
  * differently and the flags that it lacks. All other output must be the same.
  */
-import type { Recorded } from "./golden.test.ts";
+
+export interface Recorded {
+  readonly argv: readonly string[];
+  readonly exit: number;
+  /** If absent, only the exit code is compared: the step substitutes for a recorded command. */
+  readonly out?: string;
+  readonly err?: string;
+  readonly stdin?: string;
+  /** Ignores progress lines. The CLI waits for services in turn, so they depend on timing. */
+  readonly anyProgress?: true;
+  /** Sends the command to this node's socket. */
+  readonly node?: string;
+  /** Transforms the lines before they are compared. */
+  readonly shape?: (lines: readonly string[]) => readonly string[];
+}
 
 /** Rewrites messages of the CLI itself to a form common to both versions. */
 const WORDS: readonly (readonly [RegExp, string])[] = [

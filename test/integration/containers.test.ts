@@ -17,7 +17,7 @@ import { type HttpStreamServer, serveHttpStreams } from "@skein/common/system/ht
 import { systemClock } from "@skein/common/system/system-clock";
 import { ContainerApi } from "@skein/worker/api/container-api";
 import type { ContainerDeps } from "@skein/worker/api/deps";
-import { NO_STANDALONE_CONTAINERS } from "@skein/worker/api/fixtures";
+import { NO_STANDALONE_CONTAINERS } from "@skein/worker/api/testing";
 import { defaultOomScore } from "@skein/worker/engine/limits/priority";
 import { VolumeStore } from "@skein/worker/engine/volumes/store";
 import { openNodeImageService } from "@skein/worker/images/open-images";

@@ -14,7 +14,7 @@ import { taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { systemClock } from "@skein/common/system/system-clock";
-import { assignment } from "@skein/worker/agent/fixtures";
+import { assignment } from "@skein/worker/agent/testing";
 import { LogSession } from "@skein/worker/logs/log-session";
 import { LogTailer } from "@skein/worker/logs/log-tailer";
 import { SyslogForwarder } from "@skein/worker/logs/shell/syslog-forwarder";

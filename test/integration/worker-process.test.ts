@@ -25,7 +25,7 @@ import type {
   MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
-import { assignment } from "@skein/worker/agent/fixtures";
+import { assignment } from "@skein/worker/agent/testing";
 import { expect } from "chai";
 import { taskDirectory } from "../support/task-directory.ts";
 import { requestUdp } from "../support/udp.ts";

@@ -6,7 +6,7 @@ import { Lessor, leaseWaitMs } from "@skein/manager/leader/lessor";
 import type { ReadCallback } from "@skein/manager/replication/reads";
 import type { Command } from "@skein/manager/store/command";
 import type { ClusterView } from "@skein/manager/store/view";
-import { assignment } from "@skein/worker/agent/fixtures";
+import { assignment } from "@skein/worker/agent/testing";
 import { LeasedEngine } from "@skein/worker/agent/leased-engine";
 import { AgentTask } from "@skein/worker/agent/task";
 import { expect } from "chai";

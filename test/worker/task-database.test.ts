@@ -1,7 +1,7 @@
 /** The agent's task database on the simulated disk. Acknowledged writes survive any crash. */
 import { taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
-import { assignment } from "@skein/worker/agent/fixtures";
+import { assignment } from "@skein/worker/agent/testing";
 import { openTaskDatabase, TaskDatabase } from "@skein/worker/agent/task-database";
 import type { TaskDatabaseEntry } from "@skein/worker/agent/task-record";
 import { expect } from "chai";

@@ -10,7 +10,7 @@ import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { type LogMessage, logMessageSchema } from "@skein/common/wire/log-messages";
 import type { StoredTasks } from "@skein/common/wire/withdrawal-messages";
 import { describeTaskStatus } from "@skein/worker/agent/describe";
-import { assignment, DESCRIPTION } from "@skein/worker/agent/fixtures";
+import { assignment, DESCRIPTION } from "@skein/worker/agent/testing";
 import { Worker } from "@skein/worker/agent/worker";
 import type { MessageFromDataPlane, MessageToDataPlane } from "@skein/worker/dataplane/protocol";
 import type { AdoptedTask, EngineEvent, TaskEngine } from "@skein/worker/engine/engine";

@@ -13,7 +13,7 @@ import { ok } from "@skein/common/result";
 import { serviceToEngine } from "@skein/manager/api/engine/service";
 import { pinImage } from "@skein/manager/api/find-image";
 import { buildServiceCreate, buildServiceUpdate } from "@skein/manager/api/services";
-import type { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.test";
+import type { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.testing";
 import type { Command } from "@skein/manager/store/command";
 import { Command as Line } from "commander";
 

@@ -6,7 +6,7 @@ import { listServiceVersions } from "@skein/manager/api/history/service-history"
 import { buildTimeline } from "@skein/manager/api/history/timeline";
 import { controllers } from "@skein/manager/leader/controllers";
 import { listRoutes } from "@skein/manager/leader/dispatcher/routes";
-import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.test";
+import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.testing";
 import { findStoreViolations } from "@skein/manager/store/invariants";
 import { expect } from "chai";
 import { runCli } from "./scenario-cli.ts";

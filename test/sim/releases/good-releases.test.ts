@@ -2,7 +2,7 @@
 import { must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import { listRoutes } from "@skein/manager/leader/dispatcher/routes";
-import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.test";
+import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.testing";
 import { TRIAL_POLL_MS, TrialCounter } from "@skein/manager/leader/orchestrator/trial-counter";
 import { superviseUpdates } from "@skein/manager/leader/orchestrator/update";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";

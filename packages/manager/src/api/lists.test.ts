@@ -1,13 +1,13 @@
 import { parseFilters } from "@skein/common/api/filters";
 import { serviceId } from "@skein/common/ids";
 import { expect } from "chai";
-import { SmallCluster } from "../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../leader/orchestrator/small-cluster.testing.ts";
 import { describeNode, joinNode } from "../store/testing.ts";
 import { filterByNameAndLabel } from "./configs.ts";
 import { createNetworkResolver, listNetworks } from "./networks.ts";
 import { listNodes } from "./nodes.ts";
 import { resolveNode, resolveService, resolveTask } from "./resolve.ts";
-import { scene } from "./scene.test.ts";
+import { scene } from "./scene.testing.ts";
 import { countServiceTasks, listServices } from "./services.ts";
 import { findClusterProblems, type RaftSummary } from "./status/problems.ts";
 import { listTasks, TASK_FILTERS } from "./tasks.ts";

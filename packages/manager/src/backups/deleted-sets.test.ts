@@ -1,6 +1,6 @@
 import { getSetRepository } from "@skein/common/model/offsite";
 import { expect } from "chai";
-import { SetCluster } from "../leader/volumes/sets/cluster.test.ts";
+import { SetCluster } from "../leader/volumes/sets/cluster.testing.ts";
 import { isSetDeleted, listExclusiveRepositories } from "./deleted-sets.ts";
 
 function createBackedUp(): SetCluster {

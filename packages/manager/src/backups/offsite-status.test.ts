@@ -3,7 +3,7 @@ import type { OffsiteReport } from "@skein/common/model/backup-schedule";
 import { expect } from "chai";
 import { listServiceWarnings } from "../api/service-warnings.ts";
 import { findOffsiteProblems, findRetiredDataProblems } from "../api/status/offsite-problems.ts";
-import { MINUTE, SetCluster, SNAPSHOTS } from "../leader/volumes/sets/cluster.test.ts";
+import { MINUTE, SetCluster, SNAPSHOTS } from "../leader/volumes/sets/cluster.testing.ts";
 import {
   findLastUpload,
   hashSets,

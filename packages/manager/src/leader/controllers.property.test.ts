@@ -14,7 +14,7 @@ import { controllers } from "./controllers.ts";
 import { listRoutes } from "./dispatcher/routes.ts";
 import type { RestartCondition } from "./orchestrator/restart-policy.ts";
 import { canReplacePredecessor } from "./orchestrator/slot-state.ts";
-import { SmallCluster } from "./orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "./orchestrator/small-cluster.testing.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 80, mode: "host" } as const;
 

@@ -2,7 +2,7 @@ import { must } from "@skein/common/assert";
 import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { listAssignments } from "../leader/dispatcher/assignments.ts";
-import { type ServiceShape, SmallCluster } from "../leader/orchestrator/small-cluster.test.ts";
+import { type ServiceShape, SmallCluster } from "../leader/orchestrator/small-cluster.testing.ts";
 import { resolveDrainTimeoutMs } from "./drain-timeout.ts";
 import { port, serviceSpec } from "./testing.ts";
 

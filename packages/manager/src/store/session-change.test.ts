@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { affectsControllers } from "../leader/controllers.ts";
-import { SmallCluster } from "../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../leader/orchestrator/small-cluster.testing.ts";
 import { isSessionChange } from "./session-change.ts";
 
 describe("a node's new session", () => {

@@ -7,8 +7,8 @@ import {
   type ServiceShape,
   SmallCluster,
   taskSpec,
-} from "../leader/orchestrator/small-cluster.test.ts";
-import { on, VolumeCluster } from "../leader/volumes/cluster.test.ts";
+} from "../leader/orchestrator/small-cluster.testing.ts";
+import { on, VolumeCluster } from "../leader/volumes/cluster.testing.ts";
 import { explainWithdrawal } from "./explain.ts";
 import { listResponses } from "./responder.ts";
 

@@ -1,7 +1,7 @@
 import type { TaskFile } from "@skein/common/model/secret";
 import { expect } from "chai";
 import { expandFileTemplate, type FileTemplateContext } from "./file-template.ts";
-import { assignment } from "./fixtures.ts";
+import { assignment } from "./testing.ts";
 
 const OWNER = { uid: "0", gid: "0", mode: 0o440 };
 const FILES: readonly TaskFile[] = [

@@ -5,7 +5,7 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { TASKS_MAX } from "../limits.ts";
-import { DESCRIPTION } from "./fixtures.ts";
+import { DESCRIPTION } from "./testing.ts";
 import { buildWorkerHello } from "./hello.ts";
 import { StatusOutbox } from "./status-outbox.ts";
 

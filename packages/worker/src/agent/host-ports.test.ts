@@ -3,7 +3,7 @@ import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment, NODE } from "./fixtures.ts";
+import { assignment, NODE } from "./testing.ts";
 import { buildHostPortRoutes, hasHostPorts } from "./host-ports.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask } from "./task.ts";

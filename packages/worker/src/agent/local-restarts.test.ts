@@ -9,7 +9,7 @@ import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { LEADERLESS_AFTER_START_MS, LEADERLESS_MS } from "../limits.ts";
 import { Agent } from "./agent.ts";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment, DESCRIPTION, NODE } from "./fixtures.ts";
+import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 import { checkAgentInvariants, createAgentHistory } from "./invariants.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
 import { type RestartGate, RestartHost } from "./restart-gate.ts";

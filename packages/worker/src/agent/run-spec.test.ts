@@ -1,7 +1,7 @@
 import type { ProcessSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { toLoopbackAddress } from "./address.ts";
-import { type AssignmentOptions, assignment } from "./fixtures.ts";
+import { type AssignmentOptions, assignment } from "./testing.ts";
 import { buildRunSpec, runsOnHost } from "./run-spec.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
 

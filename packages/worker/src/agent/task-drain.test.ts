@@ -3,7 +3,7 @@ import { taskId } from "@skein/common/ids";
 import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
-import { assignment } from "./fixtures.ts";
+import { assignment } from "./testing.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
 

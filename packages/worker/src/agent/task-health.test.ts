@@ -5,7 +5,7 @@ import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment } from "./fixtures.ts";
+import { assignment } from "./testing.ts";
 import type { AgentEffect } from "./protocol.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask, type TaskContext } from "./task.ts";

@@ -11,7 +11,7 @@ import { expect } from "chai";
 import { VolumeStore } from "../engine/volumes/store.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { ContainerApi } from "./container-api.ts";
-import { NO_STANDALONE_CONTAINERS } from "./fixtures.ts";
+import { NO_STANDALONE_CONTAINERS } from "./testing.ts";
 import { createWorkerApi } from "./server.ts";
 
 const CONFIG: NodeConfig = {

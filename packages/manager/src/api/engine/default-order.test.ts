@@ -1,6 +1,6 @@
 import type { Checked } from "@skein/common/api/api-error";
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { getUpdateConfig } from "../../leader/orchestrator/update-config.ts";
 import { planRebalance } from "../rebalance.ts";
 import { buildServiceCreate, buildServiceUpdate, createNameResolvers } from "../services.ts";

@@ -5,7 +5,7 @@ import {
   SmallCluster,
   serviceSpec,
   taskSpec,
-} from "../../leader/orchestrator/small-cluster.test.ts";
+} from "../../leader/orchestrator/small-cluster.testing.ts";
 import { encodeCommand } from "../../replication/encode-command.ts";
 import { validateServiceLabels } from "./service-labels.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";

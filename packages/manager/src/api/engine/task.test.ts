@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { taskToEngine } from "./task.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 8080, mode: "ingress" } as const;

@@ -1,7 +1,7 @@
 import { FEATURES } from "@skein/common/model/features";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { explainObject } from "./explain.ts";
 
 function explainCreatedAt(version: number, labels = {}): string {

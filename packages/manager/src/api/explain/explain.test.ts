@@ -5,7 +5,7 @@ import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { storeTime } from "@skein/common/time";
 import { expect } from "chai";
-import { SmallCluster, serviceSpec } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster, serviceSpec } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { applyDomainLabel } from "../engine/service-domain.ts";
 import { reconstructStateAt } from "../history/past-state.ts";
 import { listServiceVersions } from "../history/service-history.ts";

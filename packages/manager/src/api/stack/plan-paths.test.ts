@@ -4,7 +4,7 @@ import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { fail } from "@skein/common/result";
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { VolumeCluster } from "../../leader/volumes/cluster.test.ts";
+import { VolumeCluster } from "../../leader/volumes/cluster.testing.ts";
 import { planStackDeployment } from "./deploy.ts";
 import { requireFilledVolumes, type VolumeFill } from "./plan-paths.ts";
 import { findStack, type StackRequest } from "./types.ts";

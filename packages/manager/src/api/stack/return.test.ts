@@ -8,7 +8,7 @@ import { serviceSpecToEngine } from "../engine/service.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { findReturnProblems } from "../status/release-problems.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
-import { program, type Services, SmallStack, shop } from "./small-stack.test.ts";
+import { program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
 
 const START_FIRST = { deploy: { replicas: 3, update_config: { order: "start-first" } } };
 const PAUSES = { deploy: { update_config: { failure_action: "pause" } } };

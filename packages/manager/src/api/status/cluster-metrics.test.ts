@@ -1,6 +1,6 @@
 import { createMetrics } from "@skein/common/system/telemetry/metrics";
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { observeCluster } from "../alerts/observe.ts";
 import { reportClusterMetrics } from "./cluster-metrics.ts";
 

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { countServiceTasks } from "../services.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { findPastFailures } from "./past-failures.ts";

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { findPastFailures } from "./past-failures.ts";
 
 describe("failures that a service has recovered from", () => {

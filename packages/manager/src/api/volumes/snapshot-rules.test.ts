@@ -7,7 +7,7 @@ import {
   readSnapshotKeep,
 } from "@skein/common/model/snapshot-labels";
 import { expect } from "chai";
-import { VolumeCluster } from "../../leader/volumes/cluster.test.ts";
+import { VolumeCluster } from "../../leader/volumes/cluster.testing.ts";
 import { buildServiceCreate, createNameResolvers } from "../services.ts";
 import { listSnapshotWarnings } from "./snapshot-rules.ts";
 

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
-import { JOB, mounting, on, VolumeCluster } from "../../leader/volumes/cluster.test.ts";
+import { JOB, mounting, on, VolumeCluster } from "../../leader/volumes/cluster.testing.ts";
 import { withVolumePolicy } from "../../store/volumes/policy.ts";
 import { findVolumeRisks } from "./problems.ts";
 import { listOrderWarnings, listSharingWarnings } from "./warnings.ts";

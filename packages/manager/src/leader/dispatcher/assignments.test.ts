@@ -5,7 +5,7 @@ import { encode } from "@skein/common/wire/codec";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { DISPATCH_UNACKED_BYTES } from "./assignments.ts";
-import { DispatcherHarness, hello, status } from "./harness.test.ts";
+import { DispatcherHarness, hello, status } from "./harness.testing.ts";
 
 const HERE = { constraints: ["node.id==w1"] };
 const LONG = `A=${"x".repeat(100_000)}`;

@@ -7,7 +7,7 @@ import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { TableAssembler } from "@skein/worker/agent/table-assembler";
 import { SessionStreams } from "@skein/worker/agent/versions";
 import { expect } from "chai";
-import { scene } from "../../api/scene.test.ts";
+import { scene } from "../../api/scene.testing.ts";
 import { BroadcastTable } from "./broadcast-table.ts";
 import { routeTable } from "./routes.ts";
 

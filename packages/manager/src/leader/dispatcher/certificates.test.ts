@@ -1,7 +1,7 @@
 import { type SecretId, secretId, serviceId } from "@skein/common/ids";
 import { expect } from "chai";
 import { serviceSpec } from "../../store/testing.ts";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { CertificateTable } from "./certificates.ts";
 
 const SEALED = { key: "k", box: new Uint8Array(16) };

@@ -6,7 +6,7 @@ import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-message
 import { expect } from "chai";
 import fc from "fast-check";
 import { listAssignments } from "./assignments.ts";
-import { DispatcherHarness, hello, WorkerModel } from "./harness.test.ts";
+import { DispatcherHarness, hello, WorkerModel } from "./harness.testing.ts";
 import { listRoutes } from "./routes.ts";
 
 const NODES = ["n0", "n1", "n2"] as const;

@@ -2,7 +2,7 @@ import { nodeId, raftId, taskId } from "@skein/common/ids";
 import { instant } from "@skein/common/time";
 import type { MessageFromWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
-import { DispatcherHarness, hello, status } from "./harness.test.ts";
+import { DispatcherHarness, hello, status } from "./harness.testing.ts";
 import { DISPATCH_CONNECTIONS_MAX, DISPATCH_UNACKED_MAX } from "./limits.ts";
 import { listRoutes } from "./routes.ts";
 

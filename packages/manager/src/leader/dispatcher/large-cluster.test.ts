@@ -4,7 +4,7 @@ import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import type { ClusterView } from "../../store/view.ts";
 import { DisconnectedNodes } from "./absence.ts";
-import { DispatcherHarness, status } from "./harness.test.ts";
+import { DispatcherHarness, status } from "./harness.testing.ts";
 import { NodeTimeouts } from "./node-timeouts.ts";
 
 const PORT = { protocol: "tcp", targetPort: 3000, publishedPort: 8080, mode: "ingress" } as const;

@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
-import { DispatcherHarness, hello } from "./harness.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
+import { DispatcherHarness, hello } from "./harness.testing.ts";
 
 describe("the dispatcher", () => {
   it("stores a node's faults once the cluster's version allows it", () => {

@@ -3,8 +3,8 @@ import { FEATURES } from "@skein/common/model/features";
 import { instant } from "@skein/common/time";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
-import { DispatcherHarness, hello } from "./harness.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
+import { DispatcherHarness, hello } from "./harness.testing.ts";
 
 const GOSSIP = { kind: "verdict", nodeId: nodeId("w1"), evidence: "silent" } as const;
 

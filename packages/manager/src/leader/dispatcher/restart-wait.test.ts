@@ -1,7 +1,7 @@
 import { nodeId, raftId } from "@skein/common/ids";
 import { LIVE_RESTORE_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
 import { expect } from "chai";
-import { DispatcherHarness, hello } from "./harness.test.ts";
+import { DispatcherHarness, hello } from "./harness.testing.ts";
 
 const INSTALLED = { namespaces: [LIVE_RESTORE_CAPABILITY] };
 const RELAYED = { ...INSTALLED, dataAddress: "w1:4789 via m1:2377" };

@@ -3,7 +3,7 @@ import { ingressOptionsSchema } from "@skein/common/model/ingress-options";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { expect } from "chai";
 import * as v from "valibot";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { listRoutes } from "./routes.ts";
 
 const PORT = { protocol: "tcp", targetPort: 3000, publishedPort: 8080, mode: "ingress" } as const;

@@ -3,7 +3,7 @@ import type { Task } from "@skein/common/model/task";
 import { expect } from "chai";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { allocateAddresses } from "./allocator.ts";
-import { type ServiceShape, SmallCluster } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 
 function start(pool: string): SmallCluster {
   const cluster = new SmallCluster(5, COMMAND_VERSION, pool);

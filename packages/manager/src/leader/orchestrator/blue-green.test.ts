@@ -2,7 +2,7 @@ import type { ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import { expect } from "chai";
 import { controllers } from "../controllers.ts";
 import { listRoutes } from "../dispatcher/routes.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 const CONFIG: UpdateConfig = {
   parallelism: 1,

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import { restartTasks } from "./restart.ts";
 import { retireReplacedTasks } from "./retire.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 import { UPDATE_DEFAULTS } from "./update-config.ts";
 
 /** One replica on w1, in rotation. */

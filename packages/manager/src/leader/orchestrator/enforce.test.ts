@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import { enforceConstraints } from "./enforce.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 import { UPDATE_DEFAULTS } from "./update-config.ts";
 
 function placed(): SmallCluster {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { scheduleTasks } from "../scheduler/schedule.ts";
 import { FALLBACK_REPORT_MS } from "./fallback.ts";
-import { type ServiceShape, SmallCluster } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 
 const ENDED = "worker process exited: connection refused";
 

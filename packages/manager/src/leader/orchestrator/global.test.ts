@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { scheduleTasks } from "../scheduler/schedule.ts";
 import { reconcileGlobal } from "./global.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 function threeNodes(constraints: readonly string[] = []): SmallCluster {
   const cluster = new SmallCluster();

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 8080, mode: "host" } as const;
 const UPDATE = {

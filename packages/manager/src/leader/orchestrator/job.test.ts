@@ -6,7 +6,7 @@ import { JOB_NODE_WAIT_MS_DEFAULT } from "../../limits.ts";
 import { runScheduledJobs } from "./cron.ts";
 import { reconcileJobs } from "./job.ts";
 import { summarizeJobRun } from "./job-run.ts";
-import { type ServiceShape, SmallCluster } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 
 const HOUR = 3_600_000;
 const JOB = { kind: "replicated-job", completions: 3, concurrent: 2 } as const;

@@ -5,7 +5,7 @@ import { OUTAGE_HOLD_MS } from "../../store/outage.ts";
 import { describeColdStart } from "../scheduler/awaited-nodes.ts";
 import { FALLBACK_REPORT_MS } from "./fallback.ts";
 import { restartTasks } from "./restart.ts";
-import { type ServiceShape, SmallCluster } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 
 /** Two replicas of `web` on each of w1, w2, … */
 function spread(nodes: number, shape: ServiceShape = {}) {

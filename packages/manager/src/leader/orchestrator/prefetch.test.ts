@@ -9,7 +9,7 @@ import { listAssignments } from "../dispatcher/assignments.ts";
 import { listPrefetchingNodes } from "./prefetch.ts";
 import { getRollout } from "./rollout.ts";
 import { isTaskWanted } from "./slot-state.ts";
-import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 import { UPDATE_DEFAULTS } from "./update-config.ts";
 
 const NODES = ["a", "b", "c"];

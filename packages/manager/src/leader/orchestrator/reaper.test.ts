@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { reapTasks } from "./reaper.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 const DAY_MS = 86_400_000;
 

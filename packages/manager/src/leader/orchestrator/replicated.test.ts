@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { reconcileReplicated } from "./replicated.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 describe("replicated", () => {
   it("creates one slot per replica, lowest numbers first", () => {

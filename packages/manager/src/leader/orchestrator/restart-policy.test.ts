@@ -3,7 +3,7 @@ import type { TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { expect } from "chai";
 import { mayRestart, planRestartDelay } from "./restart-policy.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 type Restart = NonNullable<TaskSpec["restart"]>;
 

@@ -2,7 +2,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import { expect } from "chai";
 import { promoteHeldTasks } from "./promote.ts";
 import { restartTasks } from "./restart.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 
 type Condition = "none" | "on-failure" | "any";
 

@@ -12,7 +12,7 @@ import { readBackupPlan } from "../../store/backups/schedule.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { describeNode } from "../../store/testing.ts";
-import { SmallCluster, taskSpec } from "./small-cluster.test.ts";
+import { SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 
 const HOUR = 3_600_000;
 const SEALED = { key: "k", box: new Uint8Array([1]) };

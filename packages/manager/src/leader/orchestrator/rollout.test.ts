@@ -2,7 +2,7 @@ import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { ChangedRowTracker } from "../../api/live/cluster-rows.ts";
 import { getRollout } from "./rollout.ts";
-import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 import { UPDATE_DEFAULTS } from "./update-config.ts";
 
 const JOB = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;

@@ -5,7 +5,7 @@ import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { port } from "../../store/testing.ts";
 import { listRoutes } from "../dispatcher/routes.ts";
 import { getRollout } from "./rollout.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 import { TrialCounter } from "./trial-counter.ts";
 import { describeEvidence, getChance, isClearlyWorse, NO_EVIDENCE } from "./trial-evidence.ts";
 import { superviseUpdates } from "./update.ts";

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import type { ControllerContext } from "../../store/decision.ts";
 import { createCluster, serviceSpec } from "../../store/testing.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 import {
   CONTROLLER_RUN_TASKS_MAX,
   createServiceCache,

@@ -1,6 +1,6 @@
 import type { Task } from "@skein/common/model/task";
 import { expect } from "chai";
-import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.test.ts";
+import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 
 const ERROR = "unhealthy: 3 checks failed in a row: no database";
 const UPDATE = { parallelism: 1, delayMs: 0, monitorMs: 5000, maxFailureRatioMilli: 0 };

@@ -4,7 +4,7 @@ import type { UpdateConfig } from "@skein/common/model/service";
 import { expect } from "chai";
 import { serviceToEngine } from "../../api/engine/service.ts";
 import { getRollout } from "./rollout.ts";
-import { SmallCluster } from "./small-cluster.test.ts";
+import { SmallCluster } from "./small-cluster.testing.ts";
 import { superviseUpdates } from "./update.ts";
 
 const DEFAULTS: UpdateConfig = {

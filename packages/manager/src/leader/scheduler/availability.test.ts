@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { findServiceProblems } from "../../api/status/service-problems.ts";
 import { explainMissingTasks } from "../../api/status/unavailable-nodes.ts";
 import { findOutages } from "../../store/outage.ts";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { acceptsNewTask } from "./availability.ts";
 
 const LABELS = { "skein.reserved": "true", zone: "a" };

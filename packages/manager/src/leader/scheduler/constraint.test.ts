@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { findUnmetConstraint } from "./constraint.ts";
 
 describe("constraint", () => {

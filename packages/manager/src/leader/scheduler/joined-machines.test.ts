@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { explainNodeEligibility } from "../../api/explain/placement.ts";
 import { explainUnavailableNodes } from "../../api/status/unavailable-nodes.ts";
 import { getRollout } from "../orchestrator/rollout.ts";
-import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.testing.ts";
 import { listJoinedMachineWarnings, needLocalFiles } from "./joined-machines.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;

@@ -3,7 +3,7 @@ import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { findClusterProblems, type RaftSummary } from "../../api/status/problems.ts";
 import { describeNode, joinNode } from "../../store/testing.ts";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 
 const LOCAL = ["w1", "w2"];
 

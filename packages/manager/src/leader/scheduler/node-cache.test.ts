@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { createNodeLoadCache, getNodeLoadCache, type NodeLoadCache } from "./node-cache.ts";
 
 function shown(nodes: NodeLoadCache): readonly unknown[] {

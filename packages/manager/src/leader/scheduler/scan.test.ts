@@ -1,7 +1,7 @@
 import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import fc from "fast-check";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import type { NodeCandidate } from "./filter.ts";
 import { NodeScan } from "./scan.ts";
 import { buildSpreadTree, findBestNode, recordPlacement } from "./spread.ts";

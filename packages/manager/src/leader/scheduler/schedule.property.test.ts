@@ -6,7 +6,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import fc from "fast-check";
 import type { ClusterView } from "../../store/view.ts";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { findUnmetConstraint } from "./constraint.ts";
 import { scheduleTasks } from "./schedule.ts";
 

@@ -2,7 +2,7 @@ import { must } from "@skein/common/assert";
 import { taskId } from "@skein/common/ids";
 import type { PortSpec } from "@skein/common/model/service";
 import { expect } from "chai";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { scheduleTasks } from "./schedule.ts";
 
 const HOST_PORT: PortSpec = { protocol: "tcp", targetPort: 80, publishedPort: 80, mode: "host" };

@@ -10,8 +10,8 @@ import { versionToPropose } from "../../replication/encode-command.ts";
 import type { Command } from "../../store/command.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { FALLBACK_REPORT_MS } from "../orchestrator/fallback.ts";
-import { type ServiceShape, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
-import { on, VolumeCluster } from "./cluster.test.ts";
+import { type ServiceShape, serviceSpec, taskSpec } from "../orchestrator/small-cluster.testing.ts";
+import { on, VolumeCluster } from "./cluster.testing.ts";
 
 const DATA = "/srv/app/data";
 const LABELS = { "skein.placement.binds": DATA };

@@ -8,7 +8,7 @@ import { expect } from "chai";
 import type { AccessResolver } from "../../replication/dependencies.ts";
 import type { ReadCallback } from "../../replication/reads.ts";
 import { JobServer } from "./job-server.ts";
-import { DATA, type SetCluster, withStandby } from "./sets/cluster.test.ts";
+import { DATA, type SetCluster, withStandby } from "./sets/cluster.testing.ts";
 import { planSnapshot } from "./sets/requests.ts";
 
 const NO_QUORUM = fail({ code: "no-quorum", message: "" } as const);

@@ -11,7 +11,7 @@ import {
   SmallCluster,
   serviceSpec,
   taskSpec,
-} from "../orchestrator/small-cluster.test.ts";
+} from "../orchestrator/small-cluster.testing.ts";
 
 function mounting(
   source: string,

@@ -1,7 +1,7 @@
 import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { buildVolumeRules } from "./assignment.ts";
-import { on, VolumeCluster } from "./cluster.test.ts";
+import { on, VolumeCluster } from "./cluster.testing.ts";
 
 describe("the choice among a volume's copies", () => {
   let cluster: VolumeCluster;

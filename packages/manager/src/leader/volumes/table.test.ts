@@ -3,7 +3,7 @@ import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import { findVolumeProblem, findVolumeRisks } from "../../api/volumes/problems.ts";
 import { listAssignments } from "../dispatcher/assignments.ts";
-import { JOB, on, VolumeCluster } from "./cluster.test.ts";
+import { JOB, on, VolumeCluster } from "./cluster.testing.ts";
 
 const data = (identity: string) => ({
   found: [{ name: "data", identity, hasData: true as const }],

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
-import { assignment } from "../../agent/fixtures.ts";
+import { assignment } from "../../agent/testing.ts";
 import { buildRunSpec } from "../../agent/run-spec.ts";
 import { VolumeStore } from "../volumes/store.ts";
 import { planTaskMounts } from "./task-mounts.ts";

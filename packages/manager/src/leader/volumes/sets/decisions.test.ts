@@ -10,7 +10,7 @@ import type {
 } from "@skein/common/model/volume-set";
 import { expect } from "chai";
 import { stepBackups } from "./attempts.ts";
-import { DATA, MINUTE, type SetCluster, withStandby } from "./cluster.test.ts";
+import { DATA, MINUTE, type SetCluster, withStandby } from "./cluster.testing.ts";
 import { stepOperation } from "./operations.ts";
 import { planMove, planPromote, planRestore } from "./requests.ts";
 import { planJobResult } from "./results.ts";

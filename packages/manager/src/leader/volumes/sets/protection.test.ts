@@ -5,7 +5,7 @@ import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listSetRecoveries } from "../../../api/volumes/set-status/recovery.ts";
 import { describeColdStart } from "../../scheduler/awaited-nodes.ts";
 import { markDamaged } from "./attempts.ts";
-import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
+import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.testing.ts";
 import { reconcileVolumeSets } from "./controller.ts";
 import { isMovedByDrain } from "./holds.ts";
 import { planBackup, planCancel, planMove, planPromote, planRestore } from "./requests.ts";

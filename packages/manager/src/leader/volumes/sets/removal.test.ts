@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { describeVolumeSet } from "../../../api/volumes/set-status/listing.ts";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { markDamaged } from "./attempts.ts";
-import { MINUTE, SetCluster, SNAPSHOTS } from "./cluster.test.ts";
+import { MINUTE, SetCluster, SNAPSHOTS } from "./cluster.testing.ts";
 import { patchRow, retireStandbys, writeSets } from "./rows.ts";
 
 const ONLY_COPY = "it may be the only copy of its data";

@@ -3,8 +3,8 @@ import { expect } from "chai";
 import { describeVolumeSet } from "../../../api/volumes/set-status/listing.ts";
 import { reportSetMetrics } from "../../../api/volumes/set-status/metrics.ts";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
-import { mounting } from "../cluster.test.ts";
-import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test.ts";
+import { mounting } from "../cluster.testing.ts";
+import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.testing.ts";
 import { planDiscard, planMove, planPromote } from "./requests.ts";
 import { RANKS, rankStandbyCandidate, type StandbyCandidate } from "./standby-rank.ts";
 

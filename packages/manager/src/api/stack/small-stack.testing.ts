@@ -4,7 +4,7 @@ import type { YamlTree } from "@skein/common/compose/tree";
 import type { StackRevision } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { fail } from "@skein/common/result";
-import { SmallCluster } from "../../leader/orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
 import { buildRollbackRequest, planStackDeployment, type StackDeployment } from "./deploy.ts";

@@ -10,7 +10,7 @@ import type {
   MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
 import type { Command } from "../../store/command.ts";
-import { SmallCluster } from "../orchestrator/small-cluster.test.ts";
+import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import type { ProbeResult } from "./absence.ts";
 import { affectsDispatcher } from "./affected-by-change.ts";
 import { describeDispatcherEffect } from "./describe.ts";

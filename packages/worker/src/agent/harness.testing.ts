@@ -6,7 +6,7 @@ import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-me
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { Agent } from "./agent.ts";
 import { describeAgentEffect } from "./describe.ts";
-import { assignment, DESCRIPTION, NODE } from "./fixtures.ts";
+import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 import { checkAgentInvariants, createAgentHistory } from "./invariants.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
 import type { TaskRecord } from "./task-record.ts";

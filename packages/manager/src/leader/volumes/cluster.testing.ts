@@ -2,8 +2,8 @@
 import { nodeId } from "@skein/common/ids";
 import type { VolumeReport } from "@skein/common/model/volume";
 import { withVolumePolicy } from "../../store/volumes/policy.ts";
-import type { ServiceShape } from "../orchestrator/small-cluster.test.ts";
-import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.test.ts";
+import type { ServiceShape } from "../orchestrator/small-cluster.testing.ts";
+import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.testing.ts";
 
 /** The spec as a client sends it. Each service runs a program of its own. */
 export function mounting(name: string, volumes: string, shape: ServiceShape = {}) {
