@@ -1,5 +1,6 @@
 /** The example rules for Prometheus are valid, and use only metrics that Skein has. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { findMetrics, readSource } from "./reference/names.ts";
@@ -17,10 +18,7 @@ describe("the example rules for Prometheus", function () {
   it("pass promtool's check and their own tests", function () {
     const promtool = (...args: string[]) =>
       spawnSync("promtool", args, { cwd: DIRECTORY, encoding: "utf8" });
-    if (promtool("--version").error !== undefined) {
-      console.log("    skipped: promtool is not installed");
-      this.skip();
-    }
+    if (promtool("--version").error !== undefined) skip(this, "promtool is not installed");
     for (const { status, stdout, stderr } of [
       promtool("check", "rules", "rules.yml"),
       promtool("test", "rules", "rules.test.yml"),

@@ -4,9 +4,10 @@
  */
 
 import { writeFileSync } from "node:fs";
+import { readSkipReason } from "@skein/common/system/skip.testing";
 import Mocha from "mocha";
 import type { Times } from "./test/cpu-meter.ts";
-import type { FailedTest, PassedTest, TestId, TestRun } from "./test/retry.ts";
+import type { FailedTest, PassedTest, SkippedTest, TestId, TestRun } from "./test/retry.ts";
 import { isTimeout } from "./test/retry.ts";
 
 const SLOWEST_MAX = 5;
@@ -21,7 +22,7 @@ class OutcomeReporter extends Mocha.reporters.Dot {
   constructor(runner: Mocha.Runner, options: Mocha.MochaOptions) {
     super(runner, options);
     const passes: PassedTest[] = [];
-    const pending: TestId[] = [];
+    const pending: SkippedTest[] = [];
     const failures: FailedTest[] = [];
     const times: { title: string; ms: number }[] = [];
     const fileTimes = measureFiles(runner);
@@ -29,7 +30,7 @@ class OutcomeReporter extends Mocha.reporters.Dot {
       passes.push({ ...identify(test), title: test.title });
       times.push({ title: test.fullTitle(), ms: test.duration ?? 0 });
     });
-    runner.on("pending", (test) => pending.push(identify(test)));
+    runner.on("pending", (test) => pending.push({ ...identify(test), reason: readSkipReason(test) }));
     // A failed hook is reported here too, with the hook's title and the file of its tests.
     runner.on("fail", (test, error: unknown) => {
       const message = error instanceof Error ? error.message : String(error);

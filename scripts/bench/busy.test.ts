@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { type CpuSnapshot, computeCpuLoad, readCpuSnapshot } from "./busy.ts";
 import { type BenchRecord, measureForPage } from "./published-run.ts";
 
@@ -58,7 +59,7 @@ describe("the check for a busy machine", () => {
   });
 
   it("reads this process from /proc", function () {
-    if (process.platform !== "linux") this.skip(); // Only Linux has it.
+    needLinux(this); // Only Linux has it.
     const own = readCpuSnapshot().processes.find(({ pid }) => pid === process.pid);
     expect(own?.parent).to.equal(process.ppid);
     expect(own?.cpuMs).to.be.above(0);

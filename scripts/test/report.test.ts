@@ -20,7 +20,7 @@ const PASSED: JobOutcome = {
   fileTimes: [],
 };
 
-/** Returns the lines about failures, and the last line. */
+/** Returns the lines about skips and failures, and the last line. */
 function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly string[] {
   const lines: string[] = [];
   const { log } = console;
@@ -35,17 +35,17 @@ function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly strin
   } finally {
     console.log = log;
   }
-  return lines.filter((line) => /^(failed|\d+ passed)/.test(line));
+  return lines.filter((line) => /^(skipped|failed|\d+ passed)/.test(line));
 }
 
 describe("a skipped test", () => {
-  const pending = ["one", "two"].map((fullTitle) => ({ file: "b", fullTitle }));
+  const pending = ["one", "two"].map((fullTitle) => ({ file: "b", fullTitle, reason: "no git" }));
 
-  it("fails a strict run, which names each", () => {
-    expect(report({ pending }, false)).to.deep.equal(["1 passed, 0 failed"]);
+  it("is named with its reason, and fails a strict run", () => {
+    expect(report({ pending }, false)).to.deep.equal(["skipped: one (b): no git", "skipped: two (b): no git", "1 passed, 0 failed"]);
     expect(report({ pending }, true)).to.deep.equal([
-      "failed: skipped, and not listed in scripts/test/skips.ts: one (b)",
-      "failed: skipped, and not listed in scripts/test/skips.ts: two (b)",
+      "failed: skipped, and not listed in scripts/test/skips.ts: one (b): no git",
+      "failed: skipped, and not listed in scripts/test/skips.ts: two (b): no git",
       "1 passed, 2 failed",
     ]);
   });

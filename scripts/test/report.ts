@@ -80,10 +80,10 @@ function printSkips(outcomes: readonly JobOutcome[], isStrict: boolean): number 
   const allowed = listAllowedSkips();
   let failed = 0;
   for (const skip of outcomes.flatMap(listSkips)) {
-    const reason = findSkipReason(skip, allowed);
-    const test = `${skip.fullTitle} (${skip.file})`;
-    if (reason !== undefined) console.log(`skipped: ${test}: ${reason}`);
-    else if (!isStrict) console.log(`skipped: ${test}`);
+    const test = `${skip.fullTitle} (${skip.file})${skip.reason ? `: ${skip.reason}` : ""}`;
+    const listedReason = findSkipReason(skip, allowed);
+    if (!isStrict) console.log(`skipped: ${test}`);
+    else if (listedReason !== undefined) console.log(`skipped: ${test}; allowed: ${listedReason}`);
     else {
       console.log(`failed: skipped, and not listed in scripts/test/skips.ts: ${test}`);
       failed += 1;

@@ -15,6 +15,10 @@ export interface PassedTest extends TestId {
   readonly title: string;
 }
 
+export interface SkippedTest extends TestId {
+  readonly reason?: string | undefined;
+}
+
 export interface FailedTest extends TestId {
   readonly message: string;
   readonly timedOut: boolean;
@@ -23,7 +27,7 @@ export interface FailedTest extends TestId {
 
 export interface TestRun {
   readonly passes: readonly PassedTest[];
-  readonly pending: readonly TestId[];
+  readonly pending: readonly SkippedTest[];
   readonly failures: readonly FailedTest[];
 }
 

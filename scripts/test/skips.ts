@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { SUITES } from "../suites.ts";
 import { succeeds } from "./capabilities.ts";
 import { listJobs } from "./jobs.ts";
-import type { TestId } from "./retry.ts";
+import type { SkippedTest, TestId } from "./retry.ts";
 import type { JobOutcome } from "./run-job.ts";
 
 export interface AllowedSkip {
@@ -33,6 +33,11 @@ const ALWAYS: readonly AllowedSkip[] = [
     file: "test/integration/images.test.ts",
     title: "with 32-bit programs",
     reason: "not every kernel and CPU runs them",
+  },
+  {
+    file: "test/docker/shop.test.ts",
+    title: "comes up with docker stack",
+    reason: "Debian 12 has an older docker CLI",
   },
 ];
 
@@ -107,7 +112,7 @@ function listOtherNodeSkips(): readonly AllowedSkip[] {
 }
 
 /** A job that could not run at all counts as one skip. */
-export function listSkips({ job, skipped, pending }: JobOutcome): readonly TestId[] {
+export function listSkips({ job, skipped, pending }: JobOutcome): readonly SkippedTest[] {
   return skipped === undefined ? pending : [{ fullTitle: `all tests: ${skipped}`, file: job.name }];
 }
 

@@ -15,6 +15,7 @@ import {
   PARAMETERS_MAX,
   RECURSIVE_REMOVALS,
   REMOVE_TREE_FILE,
+  SKIP_FILE,
   TEST_FILE_LINES_MAX,
 } from "./rules.ts";
 import { type Zone, zoneOf } from "./zones.ts";
@@ -144,7 +145,7 @@ function checkKill({ path, add }: Context, node: ts.Node): void {
   add(node, "kill", `use killProcess or killProcessGroup of ${KILL_FILE}`);
 }
 
-function checkBans({ add, zone }: Context, node: ts.Node): void {
+function checkBans({ add, path, zone }: Context, node: ts.Node): void {
   if (node.kind === ts.SyntaxKind.AnyKeyword) add(node, "any", "name the type, or use unknown");
   if (ts.isNonNullExpression(node)) add(node, "non-null", "use must(), or handle the absence");
   if (ts.isEnumDeclaration(node)) add(node, "enum", "use a union of string literals");
@@ -157,6 +158,24 @@ function checkBans({ add, zone }: Context, node: ts.Node): void {
   if (zone === "test" && named?.name.text === "only" && isTestCall(named.expression)) {
     add(node, "only", "remove it: the other tests would not run");
   }
+  if (zone === "test" && path !== SKIP_FILE && isBareSkip(node)) {
+    add(node, "skip", `give the reason: use skip or skipSuite of ${SKIP_FILE}`);
+  }
+}
+
+/** Mocha's ways to skip a test. None of them takes a reason. */
+function isBareSkip(node: ts.Node): boolean {
+  if (ts.isPropertyAccessExpression(node)) return /^(describe|it)\.skip$/.test(node.getText());
+  if (ts.isBinaryExpression(node)) {
+    const isInClass = ts.findAncestor(node, ts.isClassLike) !== undefined;
+    return !isInClass && node.getText().startsWith("this.pending = ");
+  }
+  if (!ts.isCallExpression(node)) return false;
+
+  const name = node.expression.getText();
+  // A fake clock's `skip` takes a duration.
+  if (name.endsWith(".skip")) return node.arguments.length === 0;
+  return /^x(describe|it)$/.test(name) || (name === "it" && node.arguments.length === 1);
 }
 
 function definesTest(node: ts.Node): boolean {

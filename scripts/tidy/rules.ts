@@ -72,3 +72,6 @@ export const LOCAL_TIME_METHOD =
 export const LONG_FILES: ReadonlyMap<string, string> = new Map([
   ["scripts/parity/table.ts", "a row for each feature of Swarm"],
 ]);
+
+/** The only file that may skip a test through Mocha. */
+export const SKIP_FILE = "packages/common/src/system/skip.testing.ts";

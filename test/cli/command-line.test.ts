@@ -1,5 +1,6 @@
 /** Command-line errors that are reported without a cluster. */
 import { writeFileSync } from "node:fs";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -133,7 +134,8 @@ describe("a command line", function () {
   });
 
   it("names a state directory it may not write to", async function () {
-    if (process.getuid?.() !== 0 || IS_CLOSED) return this.skip(); // Needs another user.
+    needRoot(this);
+    if (IS_CLOSED) skip(this, "it needs a clone that other users can read");
     const directory = makeDirectory(shell.home, "closed");
     await shell.run(["chmod", "711", shell.home]);
     const up = await shell.skein(["up", "--state-dir", directory], { uid: 12_345 });

@@ -1,11 +1,12 @@
 /** Skein gives the probe image the answers that dockerd gave, except for the known differences. */
 import { readFileSync, writeFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { grantIds } from "../images/support/grant-ids.ts";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { Machine } from "../support/machine.ts";
 import { selectRows } from "../support/tier.ts";
 import { compareAnswers } from "./compare.ts";
@@ -20,11 +21,6 @@ import { NODE_ADDRESS, Sandbox } from "./sandbox.ts";
 const { version, answers } = readRecording();
 const { [LIMITS_SUBJECT]: limits, ...docker } = answers;
 
-function skip(suite: Mocha.Context, reason: string): never {
-  process.stdout.write(`skipped: ${reason}\n`);
-  return suite.skip();
-}
-
 for (const kind of selectRows({ full: ["root"], long: ["one id", "subordinate ids"] })) {
   describe(`containers compared with Docker ${version}, on a node with ${kind}`, function () {
     this.timeout(300_000);
@@ -36,10 +32,9 @@ for (const kind of selectRows({ full: ["root"], long: ["one id", "subordinate id
     before(async function () {
       needContainerNetworks(this);
       if (findHostTool("catatonit") === "") skip(this, "this machine lacks catatonit");
-      if (kind !== "root" && whyNotRootless() !== "") skip(this, whyNotRootless());
+      if (kind !== "root") needRootless(this);
       sandbox = new Sandbox();
-      const granted = kind === "subordinate ids" ? grantIds(sandbox.directory) : [];
-      if (granted === undefined) this.skip();
+      const granted = kind === "subordinate ids" ? grantIds(sandbox.directory, this) : [];
       const inside = [...(await sandbox.open()), ...granted];
       const user = kind === "root" ? {} : { uid: NOBODY };
       machine = new Machine(1, { address: NODE_ADDRESS, inside, ...user });

@@ -3,6 +3,7 @@
  * examples/clients, and the fields that Traefik and Prometheus read.
  */
 import { spawn, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
@@ -36,10 +37,7 @@ describe("clients", function () {
     const python = ["python3", "/usr/bin/python3"].find(
       (program) => spawnSync(program, ["-c", "import docker"]).status === 0,
     );
-    if (python === undefined) {
-      console.log("    skipped: python3 has no module docker (Debian: python3-docker)");
-      this.skip();
-    }
+    if (python === undefined) skip(this, "python3 has no module docker (Debian: python3-docker)");
     const { code, out } = await run(cluster, python, "docker_py.py");
     const lines = out.trimEnd().split("\n");
     expect(lines.filter((line) => line !== "output: in a task")).to.deep.equal(EXPECTED_OUTPUT);

@@ -1,5 +1,6 @@
 /** Creates every kind of service with the unmodified docker CLI, against real processes. */
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
 import { expect } from "chai";
@@ -75,10 +76,7 @@ describe("docker CLI: kinds of services", function () {
 
   it("gives a task files, volumes and names of its own", async function () {
     const { unsupportedReason: missing } = new TaskNamespaces();
-    if (missing !== undefined) {
-      process.stdout.write(`    skipped, this machine cannot: ${missing}\n`);
-      this.skip();
-    }
+    if (missing !== undefined) skip(this, missing);
     writeFileSync(join(cluster.stateDir, "page"), "hello\n");
     chmodSync(join(cluster.stateDir, "page"), 0o666); // Only the mount prevents writes.
     const flags = [

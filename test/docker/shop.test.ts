@@ -3,6 +3,7 @@
  * redeploy, update under load, rollback and removal.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -74,6 +75,11 @@ describe("examples/shop", function () {
     }),
   ];
 
+  if (!CLIS.some(isRecordedVersion)) {
+    it("comes up with docker stack", function () {
+      skip(this, "it needs version 28 of the docker CLI");
+    });
+  }
   for (const [name, route] of routes) {
     it(`${name}: comes up, changes, goes back, and leaves nothing`, async () => {
       await route.deploy({});

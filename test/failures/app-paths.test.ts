@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
@@ -81,9 +81,7 @@ for (const { plane, flags } of SETUPS) {
     }
 
     before(async function begin() {
-      const problem = isDefault ? "" : IS_ROOT ? whyNotRootless() : "needs root";
-      if (problem !== "") console.log(`    skipped: ${problem}`);
-      if (problem !== "") return this.skip();
+      if (!isDefault) needRootless(this);
 
       cluster = new LocalCluster("paths", IS_ROOT && plane !== "kernel" ? NOBODY : undefined);
       await cluster.skein("up", "--detach", "--plane", plane, "--managers=1", "--workers=3");

@@ -1,5 +1,6 @@
 /** Fills a small tmpfs that holds the log of the only manager. Needs root. */
 import { spawnSync } from "node:child_process";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -9,7 +10,8 @@ import { fill, mountSmallDisk } from "./support/small-disk.ts";
 
 const isRoot = process.getuid?.() === 0;
 
-(isRoot ? describe : describe.skip)("a disk that is full (needs root)", function () {
+describe("a disk that is full (needs root)", function () {
+  if (!isRoot) skipSuite(this, "it needs root");
   this.timeout(120_000);
   const cluster = new LocalCluster("disk");
   const directory = join(cluster.stateDir, "manager-1", "manager");
@@ -31,7 +33,7 @@ const isRoot = process.getuid?.() === 0;
   it("rejects writes, serves reads, loses nothing, and recovers by itself", async function () {
     await cluster.up(1, 0);
     await cluster.skein("down");
-    if (!mountSmallDisk(directory)) return this.skip();
+    if (!mountSmallDisk(directory)) skip(this, "it needs the right to mount");
     isMounted = true;
     await cluster.skein("up", "--detach");
     expect((await create("before")).status).to.equal(201);

@@ -1,5 +1,6 @@
 /** The URLs of a local cluster act as a load balancer, for public ports and loopback ports. */
 import { isPidAlive } from "@skein/cli/local/processes";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { killProcess } from "@skein/common/system/process/kill";
 import { findPortListeners } from "@skein/common/system/process/socket-owner";
 import { expect } from "chai";
@@ -60,7 +61,7 @@ for (const plane of selectRows({ full: ["loopback"], long: ["kernel", "rootless"
 
     before(async function () {
       // The other planes need root: for namespaces, or to become another user.
-      if (plane !== "loopback" && process.getuid?.() !== 0) this.skip();
+      if (plane !== "loopback") needRoot(this);
       cluster = new LocalCluster("url", plane === "rootless" ? NOBODY : undefined);
       await cluster.skein("up", "--detach", "--managers=1", "--workers=2", `--plane=${plane}`);
       ports = [await findFreePort(), await findFreePort()];

@@ -1,5 +1,6 @@
 /** Typical user programs: with a hard-coded, wrong or unused port, busy, or in Python. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { rmSync, writeFileSync } from "node:fs";
 import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
@@ -45,10 +46,7 @@ describe("programs", function programs() {
   });
 
   it("the Python example responds from each of its replicas", async function python() {
-    if (spawnSync("python3", ["--version"]).status !== 0) {
-      console.log("      skipped: no python3 on PATH");
-      this.skip();
-    }
+    if (spawnSync("python3", ["--version"]).status !== 0) skip(this, "no python3 on PATH");
     await runWeb(cluster(), {
       name: "py",
       replicas: 2,

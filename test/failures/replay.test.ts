@@ -1,5 +1,6 @@
 /** Failures of real processes are saved as incidents, and replayed without the cluster. */
 import { execFile, spawn, spawnSync } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import {
   mkdtempSync,
@@ -216,7 +217,8 @@ describe("incidents", function () {
 
     it("ends with a full disk, and nothing else does (needs root)", async function () {
       const disk = join(cluster().stateDir, killed.name, "recording");
-      if (process.getuid?.() !== 0 || !mountSmallDisk(disk, 80)) return this.skip();
+      needRoot(this);
+      if (!mountSmallDisk(disk, 80)) skip(this, "it needs the right to mount");
       try {
         await cluster().skein("start", killed.name);
         const { pids, log } = cluster().node(killed.name);

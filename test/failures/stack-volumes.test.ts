@@ -1,9 +1,10 @@
 /** A stack's volumes and their automatic standbys leave the disks with the stack. */
 import { spawnSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
-import { hasRestic } from "../support/s3-server.ts";
+import { needRestic } from "../support/s3-server.ts";
 import { eventually, until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
 
@@ -37,7 +38,8 @@ describe("stack rm --volumes", function stackVolumes() {
   }
 
   before("needs root and restic", function check() {
-    if (process.getuid?.() !== 0 || !hasRestic()) this.skip();
+    needRoot(this);
+    needRestic(this);
   });
 
   it("asks first, and keeps external volumes and those of other services", async () => {

@@ -3,6 +3,7 @@
  * changes or syncs a file. The full tier stops at a few of them, and the long tier at all.
  */
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync } from "node:fs";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
@@ -196,7 +197,7 @@ describe("a standby", function standbys() {
       });
 
       it("is not newer if the owner loses power (needs a loop device)", async function cut() {
-        if (!(isRoot && owner.mount("ext4", 48))) this.skip();
+        if (!(isRoot && owner.mount("ext4", 48))) skip(this, "it needs root and a loop device");
         await start();
         runScript('sync -f "$0"', owner.root);
         await interruptEachStep({
@@ -223,7 +224,9 @@ describe("a standby", function standbys() {
       if (!IS_LONG && method === "kill") continue;
       for (const [title, run] of Object.entries(cases)) {
         it(`${title} if ${what}`, async function interrupted() {
-          if (method === "cutPower" && !(isRoot && standby.mount("ext4", 48))) this.skip();
+          if (method === "cutPower" && !(isRoot && standby.mount("ext4", 48))) {
+            skip(this, "it needs root and a loop device");
+          }
           await start();
           await run();
         });
@@ -403,7 +406,8 @@ describe("a standby", function standbys() {
     expect(await readHeld()).to.equal(files);
   });
 
-  (isRoot ? describe : describe.skip)("on a small disk (needs root)", () => {
+  describe("on a small disk (needs root)", function () {
+    if (!isRoot) skipSuite(this, "it needs root");
     it("is seeded without twice the room, and keeps the reserve and its snapshot", async () => {
       expect([owner.mount("tmpfs", 40), standby.mount("tmpfs", 40)]).to.deep.equal([true, true]);
       await start();

@@ -1,9 +1,10 @@
 /** Each command that retires a copy prints commands that read it and bring it back. */
 import { execFileSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
-import { hasRestic } from "../support/s3-server.ts";
+import { needRestic } from "../support/s3-server.ts";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
 
@@ -38,7 +39,8 @@ describe("a retired copy", function retired() {
   }
 
   before("a service with an automatic standby (needs root and restic)", async function start() {
-    if (process.getuid?.() !== 0 || !hasRestic()) this.skip();
+    needRoot(this);
+    needRestic(this);
     const flags = "--constraint node.role==worker --label skein.snapshot.max-pause=60s";
     const run = `run --name db -v data:/data ${flags} -- sleep 999`;
     await cluster().skein(...run.split(" "));

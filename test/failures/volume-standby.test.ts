@@ -1,5 +1,6 @@
 /** A service that writes is captured, moved, and promoted when its node is cut off. */
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { listAt, textAt } from "@skein/cli/api/json-path";
@@ -45,7 +46,7 @@ describe("a volume with a standby", function standby() {
 
   before("a service that writes", async function start() {
     // An ordinary user may have no cgroup freezer.
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     chmodSync(acknowledged, 0o777);
     await cluster().skein(
       ...["run", "--name", "db", "--mount", "type=volume,source=data,target=/data"],

@@ -3,6 +3,7 @@
  * the managers' port, and one is behind NAT. The cluster also has two managers and a normal worker.
  */
 import { execFile, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { listAt, textAt } from "@skein/cli/api/json-path";
@@ -27,8 +28,7 @@ describe("workers that cannot be dialled", function firewalls() {
 
   before("network", async function network() {
     if (spawnSync("nft", ["--version"]).status !== 0) {
-      console.log("    skipped: no firewall without nft (Debian: nftables)");
-      this.skip();
+      skip(this, "no firewall without nft (Debian: nftables)");
     }
     await hosts.make();
     await hosts.shutIn(4);

@@ -10,7 +10,7 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { requestDialBack } from "@skein/common/system/tls/ca-client";
 import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import { expect } from "chai";
-import { buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import { buildRelease, needRelease, RELEASES } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { IS_LONG } from "../support/tier.ts";
 import { until, within } from "../support/wait.ts";
@@ -140,8 +140,7 @@ describe("the checks of a join", function joinChecks() {
   });
 
   it("only warn of an earlier release, but wait for the vote", async function released() {
-    // A shallow clone lacks the release.
-    if (!hasRelease(UNCHECKED_RELEASE)) this.skip();
+        needRelease(this, UNCHECKED_RELEASE);
     const old = buildRelease(UNCHECKED_RELEASE);
     cleanups.push(() => old.remove());
     const { root } = old;

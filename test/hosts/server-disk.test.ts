@@ -1,5 +1,6 @@
 /** The disk of the power-cut tests. No test here cuts anything but a disk that it has created. */
 import { spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import {
   closeSync,
@@ -37,7 +38,7 @@ describe("a server's loop disk", function loopDisk() {
   const at = (name: string) => join(disk.path, name);
 
   before("needs loop devices", async function create() {
-    if (!canUseLoopDisks()) this.skip();
+    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
     disk = await LoopDisk.create();
   });
   after(() => disk?.remove());

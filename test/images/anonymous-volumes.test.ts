@@ -1,5 +1,6 @@
 /** The data in an image's `VOLUME` outlives its task, and the printed commands bring it back. */
 import { execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +10,7 @@ import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
 import { ANONYMOUS_COPIES_MAX } from "@skein/worker/limits";
 import { expect } from "chai";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
@@ -64,12 +65,8 @@ function useCluster(workers: number, uid?: number): void {
     needContainerNetworks(this);
     scratch = fs.mkdtempSync(join(tmpdir(), "skein-anonymous-"));
     fs.chmodSync(scratch, 0o755);
-    const canSwitch = uid !== undefined && process.getuid?.() === 0 && whyNotRootless() === "";
-    const granted = canSwitch ? grantIds(scratch) : undefined;
-    if (uid !== undefined && granted === undefined) {
-      process.stdout.write("skipped: it needs root, and a user with subordinate ids\n");
-      this.skip();
-    }
+    if (uid !== undefined) needRootless(this);
+    const granted = uid === undefined ? undefined : grantIds(scratch, this);
     cluster = new LocalCluster("anonymous", uid, granted);
     await cluster.up(1, workers);
     const config = { User: "app", Volumes: { "/data": {} } };
@@ -255,8 +252,7 @@ describe("a server with a task of an older release", function () {
     needContainerNetworks(this);
     const last = RELEASES.find(({ commandVersion }) => commandVersion === 15);
     if (last === undefined || !hasRelease(last)) {
-      process.stdout.write("skipped: it needs the history of the repository\n");
-      this.skip();
+      skip(this, "it needs the history of the repository");
     }
     const server = new Machine(1);
     machine = server;

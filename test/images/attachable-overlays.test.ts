@@ -1,11 +1,12 @@
 /** Standalone containers on overlay networks, and `--network host`: a manager and a worker. */
 import { spawnSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { DockerCli } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";
 import { selectRows } from "../support/tier.ts";
@@ -66,11 +67,8 @@ for (const plane of selectRows({ full: ["loopback"], long: ["rootless", "kernel"
 
     before(async function () {
       needContainerNetworks(this);
-      const problem = plane === "rootless" ? whyNotRootless() : "";
-      if (process.getuid?.() !== 0 || problem !== "") {
-        console.log(`    skipped: ${problem || "it needs root"}`);
-        this.skip();
-      }
+      needRoot(this);
+      if (plane === "rootless") needRootless(this);
       await hosts.make();
       await Promise.all(machines.map((machine) => machine.start()));
       expect((await first.init()).status).to.equal(200);

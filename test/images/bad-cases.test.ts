@@ -1,5 +1,6 @@
 /** Crashes during an image's download and unpacking, and a container that ignores SIGTERM. */
 import { readdirSync } from "node:fs";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { must } from "@skein/common/assert";
@@ -20,9 +21,9 @@ const LAYERS = 100;
 const FILES = 5000;
 const hasCrun = findHostTool("crun") !== "";
 
-describe(`an image of ${LAYERS} layers with faults${hasCrun ? "" : " (needs crun)"}`, function () {
+describe(`an image of ${LAYERS} layers with faults`, function () {
   this.timeout(2 * WAIT_MS);
-  this.pending = !hasCrun;
+  if (!hasCrun) skipSuite(this, "it needs crun");
   let cluster: LocalCluster;
   let registry: Awaited<ReturnType<typeof serveRegistry>>;
   let image: string;

@@ -1,5 +1,6 @@
 /** Bridge networks of standalone containers: real namespaces, with busybox as the container. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -155,7 +156,7 @@ describe("bridge networks", function () {
   });
 
   it("opens an outbound connection only while the destination listens", async function () {
-    if (OUTSIDE === undefined) return this.skip();
+    if (OUTSIDE === undefined) skip(this, "it needs an IPv4 address besides loopback");
     const location = await bridges.attach(web);
     let accepted = 0;
     const outside = createServer((client) => {

@@ -1,5 +1,6 @@
 /** Builds on a real node, by `skein` and by the docker CLI, as root and as an ordinary user. */
 import { execFileSync } from "node:child_process";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
@@ -29,10 +30,10 @@ const from = (steps: string, files = {}) =>
   bench.context({ Dockerfile: `FROM base\n${steps}\n`, ...files });
 
 const unsupported = checkBuildSupport();
-describe(`a build${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
+describe("a build", function () {
   this.timeout(120_000);
   before(function () {
-    if (unsupported !== undefined) this.skip();
+    if (unsupported !== undefined) skip(this, `it needs ${unsupported}`);
   });
 
   describe("as the user of the tests", () => {
@@ -152,8 +153,9 @@ describe(`a build${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
       }
     });
 
-    for (const cli of CLIS.filter((cli) => readCliVersion(cli) !== "")) {
-      it(`serves ${cli} build, which ends with the code of a failing step`, async () => {
+    for (const cli of CLIS) {
+      it(`serves ${cli} build, which ends with the code of a failing step`, async function () {
+        if (readCliVersion(cli) === "") skip(this, "it needs the docker CLI");
         const docker = new DockerCli(bench.cluster, cli);
         const build = (...args: string[]) =>
           docker.runIn({ env: { DOCKER_BUILDKIT: "0" } }, ["build", ...args]);
@@ -232,7 +234,8 @@ describe(`a build${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
     }
   });
 
-  (IS_ROOT ? describe : describe.skip)("as an ordinary user (needs root to become one)", () => {
+  describe("as an ordinary user (needs root to become one)", function () {
+    if (!IS_ROOT) skipSuite(this, "it needs root");
     useBench(18_419);
     it("stores deletions, links and the work of another user", storesChanges);
     it("mounts secrets, caches and the context, and keeps none in the image", mounts);
@@ -271,7 +274,7 @@ async function storesChanges(): Promise<void> {
 /** Uses the image `changed` of `storesChanges`. */
 async function commitsContainer(this: Mocha.Context): Promise<void> {
   const [program] = CLIS;
-  if (program === undefined) this.skip();
+  if (program === undefined) skip(this, "it needs the docker CLI");
   const docker = new DockerCli(bench.cluster, program);
   const ok = (line: string, ...rest: string[]) => docker.ok(...line.split(" "), ...rest);
   const script =

@@ -1,5 +1,6 @@
 /** A static busybox gives test containers a web server and its clients. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { networkInterfaces } from "node:os";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 
@@ -15,6 +16,5 @@ export function needContainerNetworks(suite: Mocha.Context): void {
   const missing = ["crun", "nft", "ip", "ldd"].filter((name) => findHostTool(name) === "");
   if (BUSYBOX === "" || spawnSync("ldd", [BUSYBOX]).status === 0) missing.push("busybox-static");
   if (missing.length === 0) return;
-  process.stdout.write(`skipped: this machine lacks ${missing.join(", ")}\n`);
-  suite.skip();
+  skip(suite, `this machine lacks ${missing.join(", ")}`);
 }

@@ -1,5 +1,6 @@
 /** A container's states, start errors, execs and signals are Docker's. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
@@ -96,7 +97,9 @@ describe("the states of a container", function () {
   }
 
   it("takes CPU shares, CPUs and swap, also from docker update", async function () {
-    if ((await box.ok("info -f {{.CPUSet}},{{.SwapLimit}}")).trim() !== "true,true") this.skip();
+    if ((await box.ok("info -f {{.CPUSet}},{{.SwapLimit}}")).trim() !== "true,true") {
+      skip(this, "it needs cgroups with CPU sets and swap limits");
+    }
     const listCpus = (status: string) => status.match(/(?<=Cpus_allowed_list:\s).*/g) ?? [];
     const cpu = String(
       Number.parseInt(listCpus(fs.readFileSync("/proc/self/status", "utf8")).join(), 10),

@@ -9,6 +9,7 @@
  * takes 200, also of PostgreSQL and Redis.
  */
 import { execFile } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -46,8 +47,7 @@ describe("snapshots of databases under load", function databases() {
   before(function needs() {
     needContainerNetworks(this);
     if (HAS_DATABASES) return;
-    process.stdout.write("skipped: it needs PostgreSQL, MariaDB, SQLite and Redis\n");
-    this.skip();
+    skip(this, "it needs PostgreSQL, MariaDB, SQLite and Redis");
   });
   const cluster = useCluster(1, 1);
   before(async () => {

@@ -1,5 +1,6 @@
 /** A follower evicts what deploys have built, for a write that needs nearly its whole disk. */
 import { existsSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
@@ -7,11 +8,11 @@ import { expect } from "chai";
 import { BuildBench, checkBuildSupport } from "./support/build-bench.ts";
 
 const unsupported = checkBuildSupport();
-describe(`the images of deploys${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
+describe("the images of deploys", function () {
   this.timeout(180_000);
   let bench: BuildBench;
   before(function () {
-    if (unsupported !== undefined) this.skip();
+    if (unsupported !== undefined) skip(this, `it needs ${unsupported}`);
     bench = new BuildBench();
     return bench.up(0, 2);
   });

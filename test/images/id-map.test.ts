@@ -25,8 +25,7 @@ describe("the id map of a user with subordinate ids", () => {
   after(() => rmSync(scratch, { recursive: true }));
 
   it("is the same if unshare lacks --map-auto, as before util-linux 2.38", function () {
-    const granted = process.getuid?.() === 0 ? grantIds(scratch) : undefined;
-    if (granted === undefined) this.skip();
+    const granted = grantIds(scratch, this);
     const stdin = { contents: PROGRAM, resolveDir: process.cwd() };
     const built = buildSync({ stdin, bundle: true, platform: "node", write: false });
     const node = [process.execPath, "-e", built.outputFiles[0]?.text ?? ""];

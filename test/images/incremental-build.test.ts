@@ -1,5 +1,6 @@
 /** A build that sends only the changed files, and makes several layers of a large COPY. */
 import { execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { listAt } from "@skein/cli/api/json-path";
@@ -16,13 +17,13 @@ const LIST =
 const SETTLE_MS = 3100;
 
 const unsupported = checkBuildSupport();
-describe(`a build of a large context${unsupported ? ` (needs ${unsupported})` : ""}`, function () {
+describe("a build of a large context", function () {
   this.timeout(300_000);
   let bench: BuildBench;
   let context: string;
 
   before(async function () {
-    if (unsupported !== undefined) this.skip();
+    if (unsupported !== undefined) skip(this, `it needs ${unsupported}`);
     bench = new BuildBench();
     await bench.up();
     const files = Array.from({ length: 60 }, (_, at) => [

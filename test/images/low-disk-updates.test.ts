@@ -1,5 +1,6 @@
 /** Updates on a worker with a small disk, beside one with room. Tests run in order. */
 import { execFileSync, spawnSync } from "node:child_process";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -18,9 +19,9 @@ const ON_WORKER = "node.hostname==worker-1";
 const NO_ROOM = /on worker-1, (image|bundle) \S+ cannot be fetched: .*free/;
 const MISSING = process.getuid?.() === 0 ? checkBuildSupport() : "root";
 
-describe(`updates on a nearly full disk${MISSING ? ` (needs ${MISSING})` : ""}`, function () {
+describe("updates on a nearly full disk", function () {
   this.timeout(180_000);
-  this.pending = MISSING !== undefined;
+  if (MISSING !== undefined) skipSuite(this, `it needs ${MISSING}`);
   let bench: BuildBench;
   let disk: string;
   let cache: string;

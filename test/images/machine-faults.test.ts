@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
@@ -25,7 +25,7 @@ describe("a machine with faults", function () {
 
   before(function () {
     needContainerNetworks(this);
-    if (process.getuid?.() !== 0 || whyNotRootless() !== "") this.skip();
+    needRootless(this);
     scratch = mkdtempSync(join(tmpdir(), "skein-faults-"));
     chmodSync(scratch, 0o755);
   });

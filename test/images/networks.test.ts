@@ -3,6 +3,7 @@
  * loopback plane, where other tasks share the host's network.
  */
 import { createSocket } from "node:dgram";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { createServer } from "node:http";
@@ -13,7 +14,7 @@ import { must } from "@skein/common/assert";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";
 import { makeImage } from "../support/image.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
@@ -70,7 +71,7 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
 
     before(async function () {
       needContainerNetworks(this);
-      if (uid !== undefined && (process.getuid?.() !== 0 || whyNotRootless() !== "")) this.skip();
+      if (uid !== undefined) needRootless(this);
       cluster = new LocalCluster("nets", uid);
       await cluster.up(1, 2);
       const created = join(cluster.stateDir, "image");
@@ -188,7 +189,7 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
     });
 
     it("lets TCP and UDP out", async function () {
-      if (OUTSIDE === undefined) this.skip();
+      if (OUTSIDE === undefined) skip(this, "it needs an IPv4 address besides loopback");
       const server = createServer((_, response) => response.end("outside")).listen(0, OUTSIDE);
       const echo = createSocket("udp4").bind(0, OUTSIDE);
       echo.on("message", (bytes, from) => echo.send(bytes, from.port, from.address));

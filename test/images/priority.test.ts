@@ -1,5 +1,6 @@
 /** What a node starts for its users ranks below its agent when memory or CPU runs short. */
 import fs from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { getPriority } from "node:os";
 import { join } from "node:path";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
@@ -101,10 +102,7 @@ async function inGroup(
   test: (machine: Machine, group: string) => Promise<void>,
 ): Promise<void> {
   const parent = findCgroupDirectory(controller);
-  if (parent === undefined) {
-    process.stdout.write(`skipped: it needs the ${controller} controller of cgroup v1\n`);
-    context.skip();
-  }
+  if (parent === undefined) skip(context, `it needs the ${controller} controller of cgroup v1`);
   const group = fs.mkdtempSync(join(parent, "skein-test-"));
   const inside = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group];
   const machine = new Machine(3, { address: `127.99.${process.pid % 250}.3`, inside });

@@ -1,6 +1,7 @@
 /** Moves images among a real registry, skopeo, the docker CLI and a cluster. Tests run in order. */
 
 import { execFile } from "node:child_process";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -22,9 +23,9 @@ const MISSING = ["crun", "docker-registry", "skopeo", "zstd"].filter(
   (name) => findHostTool(name) === "",
 );
 
-describe(`images and a registry${MISSING.map((name) => ` (needs ${name})`).join("")}`, function () {
+describe("images and a registry", function () {
   this.timeout(120_000);
-  this.pending = MISSING.length > 0;
+  if (MISSING.length > 0) skipSuite(this, `it needs ${MISSING.join(", ")}`);
   let cluster: LocalCluster;
   let registry: Awaited<ReturnType<typeof startRealRegistry>>;
   let app: string;

@@ -1,5 +1,6 @@
 /** `docker run` and `docker compose` on one machine: first standalone, then as a manager. */
 import { spawnSync } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,8 +33,7 @@ describe("standalone containers", function () {
   before(async function () {
     const isStatic = fs.existsSync(BUSYBOX) && spawnSync("ldd", [BUSYBOX]).status !== 0;
     if (!isStatic || !["crun", "docker", "nft"].every(has)) {
-      console.log("    skipped: it needs crun, nft, busybox-static and the docker CLI");
-      this.skip();
+      skip(this, "it needs crun, nft, busybox-static and the docker CLI");
     }
     await machine.start();
     const root = join(directory, "root");
@@ -59,8 +59,7 @@ describe("standalone containers", function () {
     fs.mkdirSync(join(shared, "later"), { recursive: true });
     const mount = (...args: string[]) => spawnSync("mount", args).status === 0;
     if (!mount("--bind", "--make-shared", shared, shared)) {
-      console.log("    skipped: it needs the right to mount");
-      this.skip();
+      skip(this, "it needs the right to mount");
     }
     try {
       await ok(
@@ -136,7 +135,7 @@ describe("standalone containers", function () {
   });
 
   it("copies into a process's directory as its user", async function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     const at = (path: string): string => join(directory, path);
     fs.chmodSync(directory, 0o755);
     for (const path of ["own", "closed", "site/conf"])
@@ -293,10 +292,7 @@ describe("standalone containers", function () {
   });
 
   async function compose(this: Mocha.Context): Promise<void> {
-    if (!has("docker-compose")) {
-      console.log("    skipped: it needs docker-compose");
-      this.skip();
-    }
+    if (!has("docker-compose")) skip(this, "it needs docker-compose");
     const usual = { image: "box", pull_policy: "never", stop_signal: "SIGKILL" };
     const healthcheck = { test: "wget -qO- http://127.0.0.1", interval: "200ms", retries: 200 };
     const services = {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
-import { NOBODY, whyNotRootless } from "../kernel/rootless.ts";
+import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
@@ -21,11 +21,10 @@ describe("images of a user with subordinate ids", function () {
 
   before(async function () {
     needContainerNetworks(this);
-    if (process.getuid?.() !== 0 || whyNotRootless() !== "") this.skip();
+    needRootless(this);
     scratch = mkdtempSync(join(tmpdir(), "skein-ids-"));
     chmodSync(scratch, 0o755);
-    const granted = grantIds(scratch);
-    if (granted === undefined) this.skip();
+    const granted = grantIds(scratch, this);
     cluster = new LocalCluster("ids", NOBODY, granted);
     await cluster.up(1, 0);
     const Healthcheck = { Test: ["CMD", "ls", "/data/seed"], Interval: 2e8, Retries: 1 };

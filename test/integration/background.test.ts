@@ -1,5 +1,6 @@
 /** Background work, with real processes and cgroups. */
 import { execFileSync, spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { getPriority, tmpdir } from "node:os";
@@ -19,7 +20,7 @@ import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import { withRestic } from "@skein/common/system/restic/restic";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
-import { hasRestic } from "../support/s3-server.ts";
+import { needRestic } from "../support/s3-server.ts";
 import { until } from "../support/wait.ts";
 import { CopyFixture, createFreeze, IS_ROOT } from "./volume-copy/fixture.ts";
 
@@ -35,10 +36,7 @@ describe("background work", function () {
   function createGroup(context: Mocha.Context, controller: "cpu" | "memory"): string {
     const parent = findCgroupDirectory(controller);
     if (parent === undefined || !IS_ROOT) {
-      process.stdout.write(
-        `skipped: it needs root and the ${controller} controller of cgroup v1\n`,
-      );
-      context.skip();
+      skip(context, `it needs root and the ${controller} controller of cgroup v1`);
     }
     const group = fs.mkdtempSync(join(parent, "skein-test-"));
     groups.push(join(group, "background"), group);
@@ -110,7 +108,7 @@ describe("background work", function () {
   });
 
   it("keeps the SSH key out of restic's directory", async function () {
-    if (!hasRestic()) this.skip();
+    needRestic(this);
     const environment = { [SSH_KEY_VARIABLE]: "the private key" };
     const access = { url: "sftp://user@127.0.0.1:1//never-dialled", password: "p", environment };
     const files = await withRestic(access, { scratch: home }, async () =>

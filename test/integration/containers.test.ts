@@ -4,6 +4,7 @@
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -118,10 +119,7 @@ describe("containers", () => {
     const run = "stty size; read line; stty size; exit 7";
     const body = { Cmd: ["sh", "-c", run], Tty: true, AttachStdin: true, AttachStdout: true };
     const created = await requestApi(socket, `POST /containers/${id}/exec`, { body });
-    if (created.status === 501) {
-      console.log(`    skipped: ${String(created.message)}`);
-      this.skip();
-    }
+    if (created.status === 501) skip(this, String(created.message));
     const execId = (created.body as { Id: string }).Id;
     const out = await upgrade(socket, `/exec/${execId}/start`, {
       body: '{"Tty":true,"ConsoleSize":[33,111]}',

@@ -3,6 +3,7 @@
  * real store and controllers, and fake agents.
  */
 import { spawn, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { FakeCluster } from "../support/fake-cluster.ts";
 
@@ -19,10 +20,7 @@ describe("docker CLI", () => {
   let cluster: FakeCluster;
   const docker = (...args: string[]): Promise<Ran> => run(cluster.managers[0]?.socket ?? "", args);
   before(async function () {
-    if (spawnSync(CLI, ["--version"]).status !== 0) {
-      console.log(`    skipped: there is no ${CLI} on PATH`);
-      this.skip();
-    }
+    if (spawnSync(CLI, ["--version"]).status !== 0) skip(this, `there is no ${CLI} on PATH`);
     cluster = await FakeCluster.start(3, 3);
   });
   after(() => cluster?.close());

@@ -1,6 +1,7 @@
 /** Tests the process engine on real processes: exits, stopping, adoption and cleanup. */
 
 import { execFileSync } from "node:child_process";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
@@ -27,7 +28,7 @@ describe("the process engine", function () {
   let bench: EngineBench;
 
   before(function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
   });
   beforeEach(async () => {
     bench = new EngineBench();
@@ -177,7 +178,7 @@ describe("the process engine", function () {
   });
 
   it("says that a task was killed for lack of memory", async function () {
-    if (!bench.cgroups.kinds().includes("memory")) this.skip();
+    if (!bench.cgroups.kinds().includes("memory")) skip(this, "it needs a writable memory cgroup");
     const task = shell("head -c 200000000 /dev/zero | tail", { limitMemoryBytes: 16 * 1024 ** 2 });
     await bench.started(task);
     const exited = await bench.event("exited", task.taskId);
@@ -554,7 +555,7 @@ describe("the process engine", function () {
   });
 
   it("runs as another user when it is root", async function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     const task = shell("id -u; echo $HOME $USER; echo again >>/dev/stdout; exit 6", {
       user: "nobody",
     });
@@ -565,7 +566,7 @@ describe("the process engine", function () {
   });
 
   it("rejects another user when it is not root", async function () {
-    if (process.getuid?.() === 0) this.skip();
+    if (process.getuid?.() === 0) skip(this, "it needs an ordinary user");
     const task = shell("exit 0", { user: "root" });
     bench.engine.prepare(task);
     const { error } = await bench.event("rejected", task.taskId);

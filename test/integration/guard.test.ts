@@ -1,5 +1,6 @@
 /** A singleton's guard, with real processes and without a cluster. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -109,10 +110,7 @@ describe("the guard of a singleton", function () {
   it("is not needed for a daemon either, if the task has a cgroup", async function () {
     const cgroups = new Cgroups(`skein-guard-${process.pid}`);
     try {
-      if (!cgroups.tracksTasks) {
-        console.log("    skipped: this user cannot create a cgroup");
-        this.skip();
-      }
+      if (!cgroups.tracksTasks) skip(this, "this user cannot create a cgroup");
       const wrapper = startWrapper(`setsid -f ${PROGRAM}; sleep 100`);
       await cgroups.enter({ taskId: TASK } as RunSpec, must(wrapper.pid, "a pid"));
       await expireWithoutGuard(wrapper);

@@ -1,6 +1,7 @@
 /** Loads, pulls and unpacks images without a cluster, including the failure cases. */
 
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { existsSync, promises as fs } from "node:fs";
 import os from "node:os";
@@ -347,8 +348,7 @@ describe("an image store", function () {
       await fs.mkdir(disk);
       const size = "size=20m";
       if (spawnSync("mount", ["-t", "tmpfs", "-o", size, "tmpfs", disk]).status !== 0) {
-        process.stdout.write("skipped: only root can mount a small disk\n");
-        this.skip();
+        skip(this, "only root can mount a small disk");
       }
       try {
         const { id } = await load([

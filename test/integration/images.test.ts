@@ -1,6 +1,7 @@
 /** Runs images as containers, with real disks and a real `crun`, but no cluster. */
 
 import { execFileSync, spawnSync } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createReadStream, existsSync, promises as fs, mkdirSync, readdirSync } from "node:fs";
 import os from "node:os";
 import { join } from "node:path";
@@ -38,7 +39,7 @@ describe("container images", function () {
         .split(":")
         .some((folder) => existsSync(join(folder, tool)));
     });
-    if (!has) this.skip();
+    if (!has) skip(this, "it needs crun and ldd");
   });
   beforeEach(async () => {
     root = await fs.mkdtemp(join(os.tmpdir(), "skein-images-"));
@@ -207,7 +208,7 @@ describe("container images", function () {
     });
 
     it("with mounts behind a symlink, and secrets in one place with their ids", async function () {
-      if (process.getuid?.() !== 0) this.skip();
+      needRoot(this);
       const linked = await tinyLayer(
         { name: "run/app/seed", data: "" },
         { name: "var/run", type: "symlink", linkname: "/run" },
@@ -235,14 +236,18 @@ describe("container images", function () {
       const limitMemoryBytes = 200 * 1024 ** 2;
       const script = "cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes";
       const task = contained(await fetched(), ["sh", "-c", script], { limitMemoryBytes });
-      if (bench.cgroups.checkSpec(task) !== undefined) this.skip();
+      if (bench.cgroups.checkSpec(task) !== undefined) {
+        skip(this, "it needs a writable memory cgroup");
+      }
       expect(await readOutput(task)).to.equal(`${limitMemoryBytes}\n`);
     });
 
     it("with 32-bit programs", async function () {
       const path = join(root, "old");
       await fs.writeFile(path, EXIT_0_ON_X86, { mode: 0o755 });
-      if (process.arch !== "x64" || spawnSync(path).status !== 0) this.skip();
+      if (process.arch !== "x64" || spawnSync(path).status !== 0) {
+        skip(this, "it needs an x86 machine that runs 32-bit programs");
+      }
       const mounts = [{ kind: "bind", source: path, target: "/old/run" }] as const;
       await readOutput(contained(await fetched(), ["/old/run"], { mounts }));
     });
@@ -321,7 +326,7 @@ describe("container images", function () {
     });
 
     it("with --init, end at a signal that they have no handler for", async function () {
-      if (findHostTool("catatonit") === "") this.skip();
+      if (findHostTool("catatonit") === "") skip(this, "it needs catatonit");
       const script = "echo ready; exec sleep 600";
       const task = contained(await fetched(), ["sh", "-c", script], { stopGraceMs: 60_000 });
       await bench.started({ ...task, image: { ...task.image, init: true } });

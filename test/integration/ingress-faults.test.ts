@@ -21,6 +21,7 @@
  * Skein differs only where Caddy loses bytes or hides the failure.
  */
 import { createHash } from "node:crypto";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Random } from "@skein/common/io/random";
@@ -152,7 +153,7 @@ describe(`ingress with faulty clients and tasks (seed ${SEED})`, function () {
 
   before(function () {
     // Sockets are counted in /proc.
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
   });
 
   after(() => {

@@ -3,6 +3,7 @@
  * every timeout expires while a client waits.
  */
 import { once } from "node:events";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { readFileSync } from "node:fs";
 import * as http2 from "node:http2";
 import { connect, type Socket } from "node:net";
@@ -74,7 +75,7 @@ describe("ingress with slow clients", function () {
 
   beforeEach(async function () {
     // Sockets are counted in /proc.
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     const authority = await makeAuthority();
     for (const name of ["a", "b"]) {
       lastNode += 1;

@@ -1,5 +1,6 @@
 /** Uploads from slow clients, and responses that come before an upload has ended. */
 import { createHash } from "node:crypto";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { promises as fs, readdirSync, readlinkSync, statSync } from "node:fs";
 import * as http from "node:http";
@@ -103,7 +104,7 @@ describe("ingress with uploads", function () {
 
   before(async function () {
     // Files are counted in /proc.
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     const authority = await makeAuthority();
     for (const at of [ENTRY, REMOTE, SOCKET_ENTRY, SOCKET_REMOTE]) {
       const identity = await makeIdentity(authority, `node-${at}`);

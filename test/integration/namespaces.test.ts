@@ -3,6 +3,7 @@
  * from the node, and that they exit, stop, are health-checked and are adopted like other tasks.
  */
 import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -21,10 +22,7 @@ describe("a task with files of its own", function () {
 
   before(async function () {
     const { unsupportedReason } = new TaskNamespaces();
-    if (unsupportedReason !== undefined) {
-      process.stdout.write(`    skipped, this machine cannot: ${unsupportedReason}\n`);
-      this.skip();
-    }
+    if (unsupportedReason !== undefined) skip(this, unsupportedReason);
     bench = new EngineBench();
     // Use the agent's directory mode, so that tasks of other users can traverse it.
     chmodSync(bench.directory, 0o755);
@@ -139,7 +137,7 @@ describe("a task with files of its own", function () {
   });
 
   it("has kernel settings of its own, but for those of its node's network", async function () {
-    if (!isRoot) this.skip(); // Older kernels let only root set sysctls.
+    needRoot(this); // Older kernels let only root set sysctls.
     const read = "cat /proc/sys/kernel/shmmax";
     const there = execFileSync("sh", ["-c", read]).toString();
     expect(await printed(read, { sysctls: { "kernel.shmmax": "65536" } })).to.equal("65536\n0");
@@ -153,7 +151,7 @@ describe("a task with files of its own", function () {
   });
 
   it("has the groups and capabilities it asks for, and no others", async function () {
-    if (!isRoot) this.skip();
+    needRoot(this);
     const rights = { groups: ["4", "5"], drop: ["ALL"], add: ["CAP_NET_BIND_SERVICE"] };
     const read = "grep -E '^(Uid|Groups|CapEff|CapBnd)' /proc/self/status";
     const bits = "0000000000000400";
@@ -230,7 +228,7 @@ describe("a task with files of its own", function () {
   });
 
   it("cannot lead what runs with root's rights to files of its own (N1)", async function () {
-    if (!isRoot) return this.skip();
+    needRoot(this);
     const trace = join(bench.directory, "trace");
     mkdirSync(trace);
     chmodSync(trace, 0o777);
@@ -242,7 +240,8 @@ describe("a task with files of its own", function () {
   });
 
   it("has a network of its own", async function () {
-    if (!isRoot || spawnSync("ip", ["-V"]).status !== 0) return this.skip();
+    needRoot(this);
+    if (spawnSync("ip", ["-V"]).status !== 0) skip(this, "it needs ip (Debian: iproute2)");
     const name = `skein-test-${process.pid}`;
     const networkNamespace = `/run/netns/${name}`;
     execFileSync("ip", ["netns", "add", name]);

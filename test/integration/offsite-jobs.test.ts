@@ -3,6 +3,7 @@
  * The long tier has the faults, and uses every restic on PATH.
  */
 import { execFileSync, spawn } from "node:child_process";
+import { needRoot, skipSuite } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
@@ -168,13 +169,10 @@ const DAMAGES = {
 describe("off-site jobs", function () {
   this.timeout(600_000);
   let node: TestNode;
-  before(function () {
-    if (RESTICS.length > 0) return;
-    console.log("    skipped: restic is not installed");
-    this.skip();
-  });
+  if (RESTICS.length === 0) skipSuite(this, "it needs restic");
 
-  for (const restic of IS_LONG ? RESTICS : RESTICS.slice(0, 1)) {
+  const [first = "restic", ...others] = RESTICS;
+  for (const restic of IS_LONG ? [first, ...others] : [first]) {
     describe(`with ${restic}`, () => {
       let template: TestNode;
       before(async () => {
@@ -355,7 +353,7 @@ describe("off-site jobs", function () {
 
   function testFullDisk(): void {
     it("free a full destination, also one with no room for a lock (needs root)", async function () {
-      if (process.getuid?.() !== 0) this.skip();
+      needRoot(this);
       sh(
         node.home,
         "mv repository empty; mkdir repository; mount -t tmpfs -o size=24m tmpfs repository",

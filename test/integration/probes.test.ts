@@ -1,5 +1,6 @@
 /** Probes of real programs: what /proc shows of their ports, and that they see no connection. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { taskId } from "@skein/common/ids";
@@ -80,7 +81,7 @@ describe("a probe", () => {
   });
 
   it("finds that a socket accepts only IPv6, once a client was refused", async function () {
-    await listen({ host: "::", ipv6Only: true }).catch(() => this.skip());
+    await listen({ host: "::", ipv6Only: true }).catch(() => skip(this, "it needs IPv6"));
     const probes = new PortProbes(chooseTcpBackend().connect);
     expect((await probes.run(PROBE)).ports[0]?.state).to.equal("open");
     expect((await probes.run({ ...PROBE, verify: [PORT] })).ports[0]?.state).to.equal("refused");

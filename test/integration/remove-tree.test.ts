@@ -1,5 +1,6 @@
 /** Removes real trees. A script named `rm` on the PATH records each process, and can hold it. */
 import { execFileSync, spawn } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -52,7 +53,7 @@ describe("removing a tree (needs root)", function () {
   }
 
   before(function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
   });
   beforeEach(() => {
     home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skein-trees-")));
@@ -141,14 +142,14 @@ describe("removing a tree (needs root)", function () {
   }
 
   it("deletes the files of subordinate ids", async function () {
-    const prefix = [...(grantIds(home) ?? this.skip()), ...asUser(NOBODY, home)];
+    const prefix = [...grantIds(home, this), ...asUser(NOBODY, home)];
     sh(`${ODD}; chown -R ${NOBODY}:${NOBODY} ..; chown -R 900100:900100 tree`);
     expect(await once(startRemoval(prefix), "exit")).to.deep.equal([0, null]);
     expectGone();
   });
 
   it("deletes in place with no free block or inode (needs a loop device)", async function () {
-    if (!fs.existsSync("/dev/loop-control")) this.skip();
+    if (!fs.existsSync("/dev/loop-control")) skip(this, "it needs a loop device");
     sh("truncate -s 4M ../image; mkfs.ext4 -q -b 1024 -N 800 -m 0 ../image");
     mount("-o loop,nodelalloc ../image", parent);
     sh(`exec 2>/dev/null; ${LARGE}; touch fill; mkdir more; (cd more; ! touch $(seq 800))

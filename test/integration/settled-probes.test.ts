@@ -1,5 +1,6 @@
 /** The first probe after a change notices it, also if the task's socket tables were cached. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { taskId } from "@skein/common/ids";
@@ -35,7 +36,7 @@ for (const { name, uid, innerUid } of CASES) {
     let ports: readonly number[];
 
     before(function () {
-      if (process.getuid?.() !== 0) this.skip();
+      needRoot(this);
     });
 
     beforeEach(async () => {

@@ -1,5 +1,6 @@
 /** The copy process with bad input from a task or a peer, and on nodes without root. */
 import { spawnSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import type { Entry } from "@skein/worker/volume-jobs/copy/entry";
@@ -14,8 +15,7 @@ import {
   findProgram,
   findScript,
   getError,
-  IS_ROOT,
-  listTree,
+    listTree,
   PYTHON,
   run,
   unwrap,
@@ -120,7 +120,7 @@ describe("the confinement of a volume's copy", () => {
   });
 
   it("sees only its volume, which it cannot change", async function () {
-    if (!IS_ROOT) this.skip();
+    needRoot(this);
     fixture.addVolume("other");
     const look = `let written = "written";
       try { fs.writeFileSync(order.root + "/data/_data/new", ""); } catch (e) { written = e.code; }
@@ -158,13 +158,12 @@ describe("the confinement of a volume's copy", () => {
     }
 
     it("keeps owners with subordinate IDs", async function () {
-      const prefix = IS_ROOT ? grantIds(fixture.scratch) : undefined;
-      if (prefix === undefined) return this.skip();
+      const prefix = grantIds(fixture.scratch, this);
       expect(await runAsUser(prefix)).to.deep.equal({ uid: 900_998 });
     });
 
     it("copies read-only files with one ID, and warns that owners are lost", async function () {
-      if (!IS_ROOT) this.skip();
+      needRoot(this);
       expect(await runAsUser([])).to.deep.equal({
         uid: NOBODY,
         warning:

@@ -1,5 +1,6 @@
 /** Each rule of a capture has a write that is copied with the rule, and missed without it. */
 import * as fs from "node:fs";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import type { CaptureRequest } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
@@ -9,8 +10,7 @@ import {
   createFreeze,
   findScript,
   getError,
-  IS_ROOT,
-  run,
+    run,
 } from "./volume-copy/fixture.ts";
 import { buildMutant } from "./volume-copy/mutant.ts";
 
@@ -28,7 +28,7 @@ describe("the rules of a capture", () => {
   let fixture: CopyFixture;
   beforeEach(function () {
     // Mounts and userfaultfd need root.
-    if (!IS_ROOT) this.skip();
+    needRoot(this);
     fixture = new CopyFixture();
   });
   afterEach(() => fixture?.close());

@@ -1,5 +1,6 @@
 /** Copies of volumes by patches, with the real copy process and without a cluster. */
 import { spawnSync } from "node:child_process";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -15,8 +16,7 @@ import {
   expectTree,
   findScript,
   getError,
-  IS_ROOT,
-  listTree,
+    listTree,
   PYTHON,
   run,
   unwrap,
@@ -106,7 +106,8 @@ describe("the copy of a volume", () => {
 
   if (IS_LONG) {
     it("keeps the instant of the pause with reflinks", async function () {
-      if (!IS_ROOT || spawnSync("mkfs.xfs", ["-V"]).error) this.skip();
+      needRoot(this);
+      if (spawnSync("mkfs.xfs", ["-V"]).error) skip(this, "it needs mkfs.xfs");
       fixture.mountImage("mkfs.xfs");
       const content = randomBytes(8 * MIB);
       const overwrite = (bytes: Buffer): void =>
@@ -131,7 +132,7 @@ describe("the copy of a volume", () => {
   }
 
   it("keeps every kind of file and property, also through a stream", async function () {
-    if (!IS_ROOT) this.skip();
+    needRoot(this);
     run(PYTHON, "-c", EVERYTHING, fixture.data);
     fixture.addVolume("other");
     const stream = new PassThrough();
@@ -186,7 +187,7 @@ for name in ["system.posix_acl_default", "system.posix_acl_access", "user.a"]:
   });
 
   it("moves a volume off a disk that is nearly full, and then full", async function () {
-    if (!IS_ROOT) this.skip();
+    needRoot(this);
     fixture.mount("-t", "tmpfs", "-o", "size=9M", "test");
     write("file", randomBytes(8 * MIB));
     await fixture.transfer({ mode: "prepare", reserveBytes: 100 * MIB });

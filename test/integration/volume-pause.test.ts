@@ -1,5 +1,6 @@
 /** Pauses and locks of a volume, with real processes and cgroups. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { connect } from "node:net";
@@ -56,7 +57,7 @@ describe("the writers of a volume", function writers() {
   let agent: ChildProcess | undefined;
 
   beforeEach(async function open() {
-    if (process.getuid?.() !== 0) return this.skip();
+    needRoot(this);
     node = new WriterNode();
     return node.open();
   });

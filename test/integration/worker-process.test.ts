@@ -1,6 +1,7 @@
 /** Runs a real worker process against a fake leader over the real network. */
 
 import { type ChildProcess, fork, spawnSync } from "node:child_process";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -226,7 +227,7 @@ describe("a worker process", function () {
   let bench: Bench;
 
   before(function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     expect(existsSync(ENTRY), "the bundle (npm run build)").to.equal(true);
   });
   beforeEach(async () => {

@@ -5,7 +5,7 @@ import { OUTBOUND_TIMEOUT_MS } from "../../packages/worker/src/planes/rootless/l
 import { IS_LONG, selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { DEADLINE_MS, type Flow, FlowCluster, PORT } from "./flow-cluster.ts";
-import { whyNotRootless } from "./rootless.ts";
+import { needRootless } from "./rootless.ts";
 
 const PUBLISHED = 8080;
 const APP = "app@first";
@@ -25,9 +25,7 @@ for (const mode of selectRows({
     };
 
     before("a cluster", async function start() {
-      const problem = mode === "rootless" ? whyNotRootless() : "";
-      if (problem !== "") console.log(`    skipped: ${problem}`);
-      if (problem !== "") return this.skip();
+      if (mode === "rootless") needRootless(this);
       cluster = new FlowCluster(mode);
       await cluster.start();
       const ports = `-p ${PUBLISHED}:${PORT} -p ${PUBLISHED}:${PORT}/udp`;

@@ -15,7 +15,7 @@ import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { waitForRoutes } from "../support/routes.ts";
 import { until } from "../support/wait.ts";
-import { NOBODY, whyNotRootless } from "./rootless.ts";
+import { NOBODY, needRootless } from "./rootless.ts";
 
 for (const plane of ["kernel", "rootless"] as const) {
   describe(`a local cluster of the ${plane} plane`, function () {
@@ -24,9 +24,7 @@ for (const plane of ["kernel", "rootless"] as const) {
     let port = 0;
 
     before(async function begin() {
-      const problem = plane === "rootless" ? whyNotRootless() : "";
-      if (problem !== "") console.log(`    skipped: ${problem}`);
-      if (problem !== "") return this.skip();
+      if (plane === "rootless") needRootless(this);
       port = await findFreePort();
       const size = ["--managers", "1", "--workers", "1"];
       await cluster.skein("up", "--detach", "--plane", plane, ...size);

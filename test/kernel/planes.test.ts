@@ -4,6 +4,7 @@
  * come last. The loopback plane runs twice: with `host` tasks, and with `--own-network`.
  */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -21,7 +22,7 @@ import { taskDirectory } from "../support/task-directory.ts";
 import { selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
 import { commandProgram, PORT, PROGRAM, type ProgramCommand } from "./program.ts";
-import { NOBODY, whyNotRootless } from "./rootless.ts";
+import { NOBODY, needRootless } from "./rootless.ts";
 
 const DEADLINE_MS = 60_000;
 /** How many attempts may be made to see round-robin order. Random order passes one in about 120. */
@@ -72,9 +73,7 @@ for (const mode of selectRows({
     const [first, second, third] = machines as [Machine, Machine, Machine];
 
     before("a cluster", async function cluster() {
-      const problem = plane === "rootless" ? whyNotRootless() : "";
-      if (problem !== "") console.log(`    skipped: ${problem}`);
-      if (problem !== "") return this.skip();
+      if (plane === "rootless") needRootless(this);
       await hosts.make();
       await Promise.all(machines.map((machine) => machine.start()));
       expect((await first.init()).status).to.equal(200);
@@ -297,7 +296,7 @@ for (const mode of selectRows({
     });
 
     it("answers a ping of a task or a virtual address, within their network", async function () {
-      if (BUSYBOX === "") return this.skip();
+      if (BUSYBOX === "") skip(this, "it needs busybox");
       const ping = (task: string, to: string, seconds: number): number | null => {
         const pattern = `^${process.execPath} .* ${join(sockets, task)}$`;
         const pid = spawnSync("pgrep", ["-nf", pattern], { encoding: "utf8" }).stdout.trim();
@@ -374,7 +373,7 @@ for (const mode of selectRows({
     itUnlessLoopback(
       "rejects a host without the plane, and leaves no node record",
       async function () {
-        if (IS_CLOSED) return this.skip(); // One machine runs as a non-root user.
+        if (IS_CLOSED) skip(this, "it needs a clone that other users can read");
         const where = { address: hosts.address(4), inside: hosts.inside(4) };
         const other = new Machine(4, plane === "rootless" ? where : { ...where, uid: NOBODY });
         try {

@@ -4,7 +4,7 @@ import { needContainerNetworks } from "../images/busybox.ts";
 import {
   type BuiltRelease,
   buildRelease,
-  hasRelease,
+  needRelease,
   RELEASE_0_2,
   RELEASE_0_9,
 } from "../support/last-release.ts";
@@ -34,8 +34,8 @@ describe("who can reach whom beside a worker of an earlier release", function mi
 
   before("the release", function build() {
     needContainerNetworks(this);
-    if (hasRelease(WITHOUT_LOOPBACK_PORTS)) release = buildRelease(WITHOUT_LOOPBACK_PORTS);
-    else this.skip();
+    needRelease(this, WITHOUT_LOOPBACK_PORTS);
+    release = buildRelease(WITHOUT_LOOPBACK_PORTS);
   });
   afterEach("no trace", () => cluster?.remove());
   after("no release", () => release?.remove());
@@ -85,8 +85,8 @@ describe("the proxy address beside a worker of an earlier release", function mix
 
   before("the release", function build() {
     needContainerNetworks(this);
-    if (hasRelease(RELEASE_0_9)) release = buildRelease(RELEASE_0_9);
-    else this.skip();
+    needRelease(this, RELEASE_0_9);
+    release = buildRelease(RELEASE_0_9);
   });
   afterEach("no trace", () => cluster?.remove());
   after("no release", () => release?.remove());
@@ -126,9 +126,8 @@ describe("who can reach whom after an upgrade", function upgrade() {
   before("the release", function build() {
     needContainerNetworks(this);
     // The last release whose nodes were open to their neighbours.
-    if (hasRelease(RELEASE_0_2)) release = buildRelease(RELEASE_0_2);
-    else console.log("    skipped: this clone lacks the release's commit");
-    if (release === undefined) this.skip();
+    needRelease(this, RELEASE_0_2);
+    release = buildRelease(RELEASE_0_2);
   });
   afterEach("no trace", () => cluster?.remove());
   after("no release", () => release?.remove());

@@ -15,7 +15,7 @@ import {
   readSource,
 } from "./reach-source.ts";
 import { formatReachTable, type Plane } from "./reach-table.ts";
-import { whyNotRootless } from "./rootless.ts";
+import { needRootless } from "./rootless.ts";
 
 const readPage = (name: string): string =>
   readFileSync(new URL(`../../docs/operations/${name}.md`, import.meta.url), "utf8");
@@ -46,9 +46,7 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
 
     before("a cluster", async function start() {
       needContainerNetworks(this);
-      const problem = plane === "rootless" ? whyNotRootless() : "";
-      if (problem !== "") console.log(`    skipped: ${problem}`);
-      if (problem !== "") return this.skip();
+      if (plane === "rootless") needRootless(this);
       cluster = new ReachCluster(plane);
       await cluster.start();
       await cluster.startBuild();

@@ -1,4 +1,5 @@
 /** Helpers for testing the rootless plane, which gives tasks their own networks without root. */
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -17,4 +18,11 @@ export function whyNotRootless(): string {
   const probe = [process.execPath, PLANE_PROGRAM, "probe", "rootless"];
   const [program = "", ...args] = [...asUser(NOBODY, tmpdir()), ...probe];
   return spawnSync(program, args, { encoding: "utf8" }).stdout.trim();
+}
+
+/** The test needs root too, to become such a user. */
+export function needRootless(context: Mocha.Context): void {
+  needRoot(context);
+  const problem = whyNotRootless();
+  if (problem !== "") skip(context, problem);
 }

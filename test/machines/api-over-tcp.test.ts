@@ -3,6 +3,7 @@
  * an unmodified docker. Every write is recorded in the audit log.
  */
 import { execFile } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { type RequestOptions, request } from "node:https";
@@ -56,7 +57,7 @@ describe("the API over TCP", function () {
   });
 
   it("serves docker --tlsverify and a docker context, as create says", async function () {
-    if (readCliVersion("docker") === "") this.skip();
+    if (readCliVersion("docker") === "") skip(this, "it needs the docker CLI");
     const docker = (...args: readonly string[]) => {
       return run("docker", args, { ...env, DOCKER_CERT_PATH: certificates });
     };

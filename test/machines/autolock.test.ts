@@ -1,5 +1,6 @@
 /** With autolock, a manager's disk holds no readable key, and a restart needs the unlock key. */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
@@ -25,7 +26,7 @@ describe("autolock", function () {
   after(() => machine.remove());
 
   it("has no private key on the disk, after docker swarm update --autolock", async function () {
-    if (readCliVersion("docker") === "") this.skip();
+    if (readCliVersion("docker") === "") skip(this, "it needs the docker CLI");
     expect(privateKeys(machine)).not.to.deep.equal([]);
     const docker = DockerCli.at(machine.socket);
     const output = await docker.ok("swarm", "update", "--autolock=true");
@@ -96,7 +97,7 @@ describe("autolock", function () {
 
   it("leaves while it is locked, and takes its layers out of the cache", async function () {
     // An ordinary user's layers lie in the state directory.
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     await DockerCli.at(machine.socket).ok("swarm", "update", "--autolock=true");
     await eventually(
       DEADLINE_MS,

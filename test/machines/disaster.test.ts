@@ -1,5 +1,6 @@
 /** A cluster is rebuilt from only a bucket, its credentials and the passphrase. */
 import { execFile, execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { chmodSync, chownSync, cpSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -65,8 +66,7 @@ describe("a lost site", function () {
 
   before("a cluster that has backed up a volume", async function () {
     if (process.getuid?.() !== 0 || !hasRestic() || !hasS3Server()) {
-      console.log("    skipped: it needs root, restic, and an rclone that serves S3");
-      this.skip();
+      skip(this, "it needs root, restic, and an rclone that serves S3");
     }
     home = mkdtempSync(join(tmpdir(), "skein-disaster-"));
     chmodSync(home, 0o755);

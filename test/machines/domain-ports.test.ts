@@ -1,5 +1,6 @@
 /** Domains for two ports of one service, and a redirect between hosts, on a real cluster. */
 import { once } from "node:events";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { writeFileSync } from "node:fs";
 import { request as requestHttp } from "node:http";
 import { connect } from "node:http2";
@@ -61,7 +62,7 @@ describe("a service with domains for several ports", function () {
   }
 
   before(async function () {
-    if (process.getuid?.() !== 0) return this.skip();
+    needRoot(this);
     cluster = new LocalCluster("domain-ports");
     await cluster.up(1, 1);
     addresses = cluster.nodes().map(({ address }) => address);

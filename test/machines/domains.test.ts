@@ -1,5 +1,6 @@
 /** `--domain` on a real cluster, with Pebble as the authority. */
 import { once } from "node:events";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createServer } from "node:http";
 import { connect } from "node:tls";
 import { fetchText } from "@skein/common/system/outbound/client";
@@ -23,7 +24,8 @@ describe("a service with a domain", function () {
   let blog: Promise<CommandResult>;
 
   before(async function () {
-    if (!HAS_PEBBLE || process.getuid?.() !== 0) return this.skip();
+    needRoot(this);
+    if (!HAS_PEBBLE) skip(this, "it needs pebble");
     pebble = new Pebble();
     cluster = new LocalCluster("domains", undefined, pebble.inside);
     [ca] = await Promise.all([pebble.start(15), cluster.up(1, 0)]);

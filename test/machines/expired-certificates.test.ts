@@ -1,5 +1,6 @@
 /** Clusters that were off for longer than their certificates last. libfaketime sets the clocks. */
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fieldAt, listAt, textAt } from "@skein/cli/api/json-path";
@@ -105,7 +106,7 @@ describe("a cluster that was off for a year", function () {
   let calendar: Calendar;
 
   before(function () {
-    if (FAKETIME_LIBRARY === undefined) this.skip();
+    if (FAKETIME_LIBRARY === undefined) skip(this, "it needs libfaketime");
   });
   beforeEach(() => {
     calendar = new Calendar();

@@ -11,7 +11,7 @@ import { expect } from "chai";
 import { send } from "../failures/support/load.ts";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import { buildRelease, FIRST_RELEASE, hasRelease } from "../support/last-release.ts";
+import { buildRelease, FIRST_RELEASE, needRelease } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";
@@ -31,7 +31,7 @@ describe("nodes of two releases", function releases() {
   let release: BuiltRelease | undefined;
 
   before("the first release (needs the repository's history)", function build() {
-    if (!hasRelease(FIRST_RELEASE)) this.skip();
+    needRelease(this, FIRST_RELEASE);
     release = buildRelease(FIRST_RELEASE);
   });
   after(() => release?.remove());

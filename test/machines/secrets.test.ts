@@ -1,6 +1,7 @@
 /** A secret reaches its tasks as a file in memory, and appears nowhere else on the machine. */
 
 import { spawnSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -85,7 +86,7 @@ describe("a secret", function () {
   });
 
   it("is closed to another user, as are socket, keys and state (needs root)", function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     const [command = "", ...args] = asUser(64_321, "/");
     const isOpen = (path: string): boolean => {
       expect(existsSync(path), path).to.equal(true);

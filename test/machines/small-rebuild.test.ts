@@ -1,12 +1,13 @@
 /** A site is rebuilt on a server that has no room in TMPDIR, and room for its bundle only once. */
 import { execFileSync } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { removeScratch } from "../support/remove-scratch.ts";
-import { hasRestic } from "../support/s3-server.ts";
+import { needRestic } from "../support/s3-server.ts";
 
 describe("a rebuild on a small server", function () {
   this.timeout(300_000);
@@ -26,10 +27,8 @@ describe("a rebuild on a small server", function () {
     );
 
   before(async function () {
-    if (process.getuid?.() !== 0 || !hasRestic()) {
-      console.log("    skipped: it needs root and restic");
-      this.skip();
-    }
+    needRoot(this);
+    needRestic(this);
     home = fs.mkdtempSync(join(tmpdir(), "skein-small-"));
     sh(
       "mkdir app disk tmp; head -c 40M /dev/urandom >app/large; echo a passphrase for a test >word",

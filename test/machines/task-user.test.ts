@@ -3,6 +3,7 @@
  * of the node's or another service's.
  */
 import { execFileSync, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
@@ -48,8 +49,7 @@ describe("a task's own user", function () {
 
   before(async function () {
     if (process.getuid?.() !== 0) {
-      console.log("    skipped: an ordinary user has no other users to give to its tasks");
-      this.skip();
+      skip(this, "an ordinary user has no other users to give to its tasks");
     }
     await machine.start();
     expect((await machine.init()).status).to.equal(200);

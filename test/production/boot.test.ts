@@ -13,6 +13,7 @@
  *   stopped once and started once.
  */
 import type { Socket } from "node:dgram";
+import { skip } from "@skein/common/system/skip.testing";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
@@ -166,7 +167,7 @@ describe("servers that boot", function () {
 
   before("a worker with three disks", async function () {
     needContainerNetworks(this);
-    if (FAKETIME_LIBRARY === undefined) this.skip();
+    if (FAKETIME_LIBRARY === undefined) skip(this, "it needs libfaketime");
     await hosts.make();
     nameServer = await startNameServer(hosts.address(254));
     manager = new Server("manager", hosts, 1);

@@ -7,6 +7,7 @@
  * on this version.
  */
 import { must } from "@skein/common/assert";
+import { skip } from "@skein/common/system/skip.testing";
 import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
 import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";
 import { Drill } from "./drill/drill.ts";
@@ -21,7 +22,7 @@ const CERTIFICATE_SECONDS = 900;
 describe("the drill", function () {
   this.timeout(SECONDS * 1000 + 10 * DEADLINE_MS);
   before("needs loop devices", function () {
-    if (!canUseLoopDisks()) this.skip();
+    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
   });
   const site = useSite(CERTIFICATE_SECONDS, new Site(() => LoopDisk.create({ flushes: false })));
   let release: BuiltRelease | undefined;
@@ -30,7 +31,7 @@ describe("the drill", function () {
   it(`seed ${DRILL_SEED}, ${SECONDS} s: no row is lost, and the app recovers`, async () => {
     if (CHOSEN_STEPS === undefined && hasRelease(LAST_RELEASE)) {
       release = buildRelease(LAST_RELEASE);
-    }
+    } else console.log("    no upgrade: it needs the last release's commit, and no chosen steps");
     await site.createCluster(release?.root);
     await site.importPostgres();
     await site.selectPebble();

@@ -4,6 +4,7 @@
  * the node has restarted in that state. At the end the server boots on a full disk.
  */
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
@@ -73,7 +74,7 @@ describe("the only server", function () {
   before(function () {
     needContainerNetworks(this);
     // A container may have no loop devices.
-    if (!canUseLoopDisks()) this.skip();
+    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
   });
   beforeEach(async () => {
     await hosts.make();

@@ -8,7 +8,7 @@ import { buildTarball } from "../support/builds.ts";
 import {
   type BuiltRelease,
   buildRelease,
-  hasRelease,
+  needRelease,
   RELEASE_0_9,
 } from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
@@ -117,7 +117,7 @@ describe("one server", function () {
   });
 
   it("has the old unit after a failed or cut upgrade, and a rollback", async function () {
-    if (!hasRelease(OLD_RELEASE)) this.skip();
+    needRelease(this, OLD_RELEASE);
     release = buildRelease(OLD_RELEASE);
     const unsteady = `${release.root}/unsteady.tgz`;
     writeFileSync(unsteady, await buildTarball("9.0.0", EXITS_WHEN_READY));
@@ -164,7 +164,7 @@ describe("one server", function () {
   });
 
   it("gets a new unit by an upgrade, keeps a drop-in, and reports an old move", async function () {
-    if (!hasRelease(OLD_RELEASE)) this.skip();
+    needRelease(this, OLD_RELEASE);
     release = buildRelease(OLD_RELEASE);
     await server.sh(`${release.root}/${CLI} install; mkdir ${UNIT}.d
       printf '[Service]\\nEnvironment=OPERATOR=kept\\n' >${UNIT}.d/override.conf`);

@@ -19,6 +19,7 @@ import {
   findPackageRoot,
   readPackageDirectory,
 } from "@skein/common/system/install/program-package";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { SimRandom } from "../sim/sim-random.ts";
@@ -147,7 +148,7 @@ describe("a power cut that loses unsynced writes", function () {
   this.timeout(20 * DEADLINE_MS);
   before("needs loop devices", function () {
     needContainerNetworks(this);
-    if (!canUseLoopDisks()) this.skip();
+    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
   });
 
   for (const row of ROWS) {

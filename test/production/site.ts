@@ -4,6 +4,7 @@
  */
 
 import { execFile, execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -64,8 +65,7 @@ export function useSite(certificateSeconds: number, site = new Site()): Site {
   before("three servers and a laptop", async function () {
     needContainerNetworks(this);
     if (!HAS_PEBBLE || !materials.HAS_POSTGRES || !existsSync("/usr/sbin/sshd") || !hasRestic()) {
-      console.log("    skipped: this machine lacks pebble, postgresql, openssh-server or restic");
-      this.skip();
+      skip(this, "this machine lacks pebble, postgresql, openssh-server or restic");
     }
     await site.make(certificateSeconds);
   });

@@ -1,5 +1,6 @@
 /** One server with the least memory and disk that the manual states looks after itself. */
 import { execFile } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -76,8 +77,7 @@ describe("the smallest server", function () {
   before(async function () {
     needContainerNetworks(this);
     if (!materials.HAS_POSTGRES || !hasRestic() || !canUseLoopDisks()) {
-      console.log("    skipped: this machine lacks postgresql, restic or loop devices");
-      this.skip();
+      skip(this, "this machine lacks postgresql, restic or loop devices");
     }
     home = mkdtempSync(join(tmpdir(), "skein-laptop-"));
     await hosts.make();

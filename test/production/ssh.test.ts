@@ -1,5 +1,6 @@
 /** Runs `ssh://` against a real sshd, with the restrictions and settings that servers have. */
 import { existsSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { IS_LONG, selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
@@ -43,8 +44,7 @@ describe("ssh://", function () {
 
   before(async function () {
     if (!existsSync("/usr/sbin/sshd") || !existsSync("/usr/bin/sudo")) {
-      console.log("    skipped: this machine lacks openssh-server or sudo");
-      this.skip();
+      skip(this, "this machine lacks openssh-server or sudo");
     }
     await rig.start();
   });

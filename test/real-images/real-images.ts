@@ -86,7 +86,7 @@ for (const uid of [undefined, NOBODY]) {
       scratch = mkdtempSync(join(tmpdir(), "skein-real-"));
       chmodSync(scratch, 0o755);
       makeContexts(scratch);
-      inside = uid === undefined ? [] : (grantIds(scratch) ?? expect.fail("install uidmap"));
+      inside = uid === undefined ? [] : grantIds(scratch);
       packages = await servePackages();
       registry = await startRealRegistry(scratch, { isOpen: true });
       mkdirSync(join(scratch, "docker"));

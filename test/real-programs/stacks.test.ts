@@ -8,6 +8,7 @@
  * writes wait while there is no replica.
  */
 import { execFile, execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes, randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -106,8 +107,7 @@ describe("Compose files with Debian's programs, on three servers", function () {
     needContainerNetworks(this);
     const system = fs.existsSync(OS_RELEASE) ? fs.readFileSync(OS_RELEASE, "utf8") : "";
     if (!system.includes("VERSION_CODENAME=bookworm") || findHostTool("git") === "") {
-      console.log("    skipped: it needs git, and Debian 12 for the names of its packages");
-      this.skip();
+      skip(this, "it needs git, and Debian 12 for the names of its packages");
     }
     scratch = fs.mkdtempSync(join(tmpdir(), "skein-stacks-"));
     laptop = join(scratch, "laptop");

@@ -1,5 +1,6 @@
 /** Standbys and off-site backups that a release without sequence numbers and checks has made. */
 import { createHash, randomBytes } from "node:crypto";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,13 +9,13 @@ import { expect } from "chai";
 import {
   type BuiltRelease,
   buildRelease,
-  hasRelease,
+  needRelease,
   RELEASE_0_9,
 } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { removeScratch } from "../support/remove-scratch.ts";
-import { hasRestic } from "../support/s3-server.ts";
+import { needRestic } from "../support/s3-server.ts";
 import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 120_000;
@@ -81,7 +82,9 @@ describe("standbys and backups of an earlier release", function backups() {
   }
 
   before("its cluster (needs root, restic and the repository's history)", async function start() {
-    if (process.getuid?.() !== 0 || !hasRestic() || !hasRelease(RELEASE_0_9)) this.skip();
+    needRoot(this);
+    needRestic(this);
+    needRelease(this, RELEASE_0_9);
     built = buildRelease(RELEASE_0_9);
     home = mkdtempSync(join(tmpdir(), "skein-released-"));
     writeFileSync(join(home, "pass"), "a passphrase for a test");

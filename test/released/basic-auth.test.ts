@@ -6,7 +6,7 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import { buildRelease, hasRelease, RELEASE_0_2, RELEASE_0_9 } from "../support/last-release.ts";
+import { buildRelease, needRelease, RELEASE_0_2, RELEASE_0_9 } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { until } from "../support/wait.ts";
 
@@ -27,7 +27,7 @@ describe("basic authentication with a worker of an earlier release", function ()
   let port: number;
 
   before("a cluster with such a worker (needs the repository's history)", async function start() {
-    if (!hasRelease(RELEASE_0_2)) this.skip();
+    needRelease(this, RELEASE_0_2);
     built = buildRelease(RELEASE_0_2);
     scratch = mkdtempSync(join(tmpdir(), "skein-basic-auth-"));
     [manager, worker] = [new Machine(1), new Machine(2)];

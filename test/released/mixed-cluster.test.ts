@@ -8,6 +8,7 @@
  */
 
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
@@ -25,7 +26,7 @@ import { failures, Load } from "../failures/support/load.ts";
 import { commandProgram, PORT, PROGRAM } from "../kernel/program.ts";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease, Release } from "../support/last-release.ts";
-import { buildRelease, FIRST_RELEASE, hasRelease, RELEASES } from "../support/last-release.ts";
+import { buildRelease, FIRST_RELEASE, needRelease, RELEASES } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { waitForRoutes } from "../support/routes.ts";
 import { taskDirectory } from "../support/task-directory.ts";
@@ -61,14 +62,21 @@ describe("an upgrade, node by node", function upgrade() {
   }
 });
 
-/** The first release had no `--own-network`. */
-function hasPeers(release: Release): boolean {
-  return release !== FIRST_RELEASE && process.getuid?.() === 0;
+function itAsRoot(title: string, test: () => Promise<void>): void {
+  it(title, function () {
+    needRoot(this);
+    return test();
+  });
 }
 
-/** The first release did not tie a replica to its volume. Mounts may need root. */
+/** The first release had no `--own-network`. */
+function hasPeers(release: Release): boolean {
+  return release !== FIRST_RELEASE;
+}
+
+/** The first release did not tie a replica to its volume. */
 function hasVolumes(release: Release): boolean {
-  return release !== FIRST_RELEASE && process.getuid?.() === 0;
+  return release !== FIRST_RELEASE;
 }
 
 /**
@@ -92,10 +100,11 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   let cluster: MixedCluster;
 
   before("a cluster of the release (needs the repository's history)", async function start() {
-    if (!hasRelease(release)) this.skip();
+    needRelease(this, release);
     built = buildRelease(release);
     cluster = new MixedCluster(release, built.root, scratch);
     await cluster.start();
+    if (process.getuid?.() !== 0) return; // Own networks and mounts may need root.
     if (hasPeers(release)) await cluster.startPeers();
     if (hasVolumes(release)) await cluster.splitVolume();
   });
@@ -116,9 +125,9 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
 
   it("upgrades a worker", () => upgradeNext("worker"));
   if (hasPeers(release) && release.carriesPackets) {
-    it("carries packets between old and new own networks", () => cluster.expectPackets());
+    itAsRoot("carries packets between old and new own networks", () => cluster.expectPackets());
   } else if (hasPeers(release)) {
-    it("relays between old and new own networks", () => cluster.expectRelay());
+    itAsRoot("relays between old and new own networks", () => cluster.expectRelay());
   }
   it("upgrades a follower", () => upgradeNext("manager"));
   it("upgrades the other follower", () => upgradeNext("manager"));
@@ -131,10 +140,10 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   it("upgrades the last manager", () => upgradeNext("manager"));
   it("works with the newest commands and an old worker", () => expectToWork(COMMAND_VERSION));
   it("upgrades the last worker", () => upgradeNext("worker"));
-  if (hasPeers(release)) it("carries packets of adopted networks", () => cluster.expectPackets());
+  if (hasPeers(release)) itAsRoot("carries packets of adopted networks", () => cluster.expectPackets());
 
   if (hasVolumes(release)) {
-    it("keeps the tasks of a split volume, and reports the split", () =>
+    itAsRoot("keeps the tasks of a split volume, and reports the split", () =>
       cluster.expectSplit(release));
   }
 

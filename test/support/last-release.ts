@@ -1,5 +1,6 @@
 /** The programs of earlier releases, built from the repository's history with today's tools. */
 import { execFileSync, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import {
   chmodSync,
   existsSync,
@@ -60,6 +61,10 @@ export interface BuiltRelease {
 /** Whether git has the release's commit. A shallow clone or a tarball lacks it. */
 export function hasRelease({ commit }: Release): boolean {
   return spawnSync("git", ["cat-file", "-e", commit], { cwd: REPOSITORY }).status === 0;
+}
+
+export function needRelease(context: Mocha.Context, release: Release): void {
+  if (!hasRelease(release)) skip(context, `it needs commit ${release.commit} in git's history`);
 }
 
 export function buildRelease({ commit }: Release): BuiltRelease {

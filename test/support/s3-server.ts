@@ -1,5 +1,6 @@
 /** A real S3 server on loopback: `rclone serve s3`, which rclone has since 1.65. */
 import { spawn, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +10,10 @@ import { until } from "./wait.ts";
 
 export function hasRestic(): boolean {
   return spawnSync("restic", ["version"]).status === 0;
+}
+
+export function needRestic(context: Mocha.Context): void {
+  if (!hasRestic()) skip(context, "it needs restic");
 }
 
 export function hasS3Server(): boolean {

@@ -1,5 +1,6 @@
 /** `skein backup --to` on a cluster of real processes, with real restic and a real S3 server. */
 import { execFileSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +10,7 @@ import { offsiteResponseSchema } from "@skein/common/model/offsite";
 import { expect } from "chai";
 import * as v from "valibot";
 import { LocalCluster } from "../../support/local-cluster.ts";
-import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
+import { needRestic, hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
 import { IS_LONG } from "../../support/tier.ts";
 import { until } from "../../support/wait.ts";
 
@@ -24,9 +25,7 @@ describe("off-site backups", function () {
   let s3: S3Server | undefined;
 
   before(function () {
-    if (hasRestic()) return;
-    console.log("    skipped: restic is not installed");
-    this.skip();
+    needRestic(this);
   });
   beforeEach(() => {
     home = fs.mkdtempSync(join(tmpdir(), "skein-offsite-"));
@@ -80,10 +79,7 @@ describe("off-site backups", function () {
 
   function testBucket(): void {
     it("go to S3, name what is not covered, and show no credential", async function () {
-      if (!hasS3Server()) {
-        console.log("      skipped: no rclone with an S3 server is installed");
-        this.skip();
-      }
+      if (!hasS3Server()) skip(this, "no rclone with an S3 server is installed");
       s3 = await startS3Server();
       await cluster.up(1, 0);
       await createDump();

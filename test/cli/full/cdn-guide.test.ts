@@ -1,5 +1,6 @@
 /** Follows docs/guides/cdn.md with a real HAProxy, on a cluster of its own. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import { until } from "../../support/wait.ts";
@@ -15,8 +16,7 @@ describe("behind a load balancer", function () {
 
   before(async function () {
     if (spawnSync("sh", ["-c", "haproxy -v && curl -V && openssl version"]).status !== 0) {
-      console.log("    skipped: haproxy, curl or openssl is not installed");
-      this.skip();
+      skip(this, "haproxy, curl or openssl is not installed");
     }
     shell = new ManualShell();
     await shell.run("skein up --detach --no-dashboard --managers 1 --workers 1");
@@ -57,10 +57,7 @@ describe("behind a load balancer", function () {
   });
 
   it("ends a redirect loop for a trusted proxy only", async function () {
-    if (process.getuid?.() !== 0) {
-      console.log("    skipped: port 80 needs root");
-      this.skip();
-    }
+    if (process.getuid?.() !== 0) skip(this, "port 80 needs root");
     await shell.run("skein update secure --domain shop.example:3000 --detach");
     const { hostname } = new URL(url);
     const headers = "-H 'Host: shop.example' -H 'X-Forwarded-Proto: https'";

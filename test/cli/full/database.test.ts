@@ -1,5 +1,6 @@
 /** Runs the example of docs/guides/database.md, and backs up, moves and restores its data. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,10 +38,7 @@ describe("an app with a database", () => {
 
   before(async function () {
     const missing = NEEDED.filter((name) => spawnSync(name, ["--version"]).status !== 0);
-    if (missing.length > 0) {
-      console.log(`    skipped: not installed: ${missing.join(", ")}`);
-      this.skip();
-    }
+    if (missing.length > 0) skip(this, `not installed: ${missing.join(", ")}`);
     ports.push(await findFreePort(), await findFreePort());
     Object.assign(process.env, { NODE_PORT: ports[0], PYTHON_PORT: ports[1], DB_PASSWORD: 'a "b' });
     cluster = await startCluster({ workers: 2 });

@@ -1,5 +1,6 @@
 /** Runs the `console` blocks of the guides and the operations pages. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { readdirSync, readFileSync } from "node:fs";
 import { selectRows } from "../../support/tier.ts";
 import { ManualShell } from "../support/manual-shell.ts";
@@ -28,8 +29,7 @@ describe("the manual's examples", function () {
     const works = (program: string, flag: string): boolean =>
       spawnSync(program, [flag]).status === 0;
     if (works("curl", "--version") && works("openssl", "version")) return;
-    console.log("    skipped: curl or openssl is not installed");
-    this.skip();
+    skip(this, "curl or openssl is not installed");
   });
 
   describe("on a shared cluster", () => {

@@ -1,12 +1,13 @@
 /** Faults at the destination of a real cluster: `--verify` finds damage, and backups recover. */
 import { execFileSync, spawn } from "node:child_process";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
 import { LocalCluster } from "../../support/local-cluster.ts";
-import { hasRestic } from "../../support/s3-server.ts";
+import { hasRestic, needRestic } from "../../support/s3-server.ts";
 import { until } from "../../support/wait.ts";
 
 describe("a damaged destination (needs restic)", function () {
@@ -24,7 +25,7 @@ describe("a damaged destination (needs restic)", function () {
     );
 
   before(async function () {
-    if (!hasRestic()) this.skip();
+    needRestic(this);
     home = fs.mkdtempSync(join(tmpdir(), "skein-damage-"));
     cluster = new LocalCluster("damage");
     sh("echo a passphrase for a test >word");
@@ -62,7 +63,7 @@ describe("a damaged destination (needs restic)", function () {
   });
 
   it("is freed by a volume's backup with no room for a lock (needs root)", async function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     // The cluster's repository keeps its room, so only the volume's backup can free this disk.
     sh("mv to/volumes volumes; mkdir to/volumes; mount -t tmpfs -o size=4m tmpfs to/volumes");
     try {

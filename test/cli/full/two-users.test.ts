@@ -1,5 +1,6 @@
 /** Two ordinary users of one machine, each with a local cluster that the other cannot see. */
 import { expect } from "chai";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { IS_CLOSED } from "../../support/closed-clone.ts";
 import { LocalCluster } from "../../support/local-cluster.ts";
 
@@ -9,7 +10,8 @@ describe("the clusters of two users", function () {
   after(() => Promise.all(clusters.map((cluster) => cluster.down())));
 
   it("both run when the second was made while the first was down (needs root)", async function () {
-    if (process.getuid?.() !== 0 || IS_CLOSED) return this.skip();
+    needRoot(this);
+    if (IS_CLOSED) skip(this, "it needs a clone that other users can read");
     // These ids lead to addresses far from those that other tests' clusters take.
     const first = new LocalCluster("user", 12_007);
     const second = new LocalCluster("user", 12_008);

@@ -1,5 +1,6 @@
 /** A machine of root outside a cluster, with the docker CLI and a busybox image named `box`. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,8 +20,7 @@ export class BoxMachine {
   static async start(suite: Mocha.Context, add?: (root: string) => void): Promise<BoxMachine> {
     needContainerNetworks(suite);
     if (process.getuid?.() !== 0 || findHostTool("docker") === "") {
-      process.stdout.write("skipped: it needs root and the docker CLI\n");
-      suite.skip();
+      skip(suite, "it needs root and the docker CLI");
     }
     const box = new BoxMachine();
     await box.machine.start();

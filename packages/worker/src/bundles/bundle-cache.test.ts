@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { existsSync, promises as fs } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +10,7 @@ import { BundleCache, type BundleCacheOptions } from "./bundle-cache.ts";
 
 describe("the cache of bundles", () => {
   it("closes earlier bundles, unless a program runs in them or in a copy", async function close() {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     const directory = await fs.mkdtemp(join(tmpdir(), "skein-cache-"));
     const entries = [{ kind: "file", path: "a", bytes: 1, isExecutable: false }] as const;
     const running = join(directory, "0".repeat(64));

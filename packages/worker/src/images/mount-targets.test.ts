@@ -1,4 +1,5 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect } from "chai";
@@ -7,7 +8,7 @@ import { resolveMountTargets } from "./mount-targets.ts";
 describe("the targets of a container's mounts", () => {
   let root = "";
   before(function () {
-    if (process.platform !== "linux") this.skip(); // Layers are read with GNU tar.
+    needLinux(this); // Layers are read with GNU tar.
   });
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "skein-targets-"));

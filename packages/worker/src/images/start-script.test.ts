@@ -1,4 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
+import { needLinux } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,7 +25,7 @@ describe("the fill of an empty volume", () => {
   let root: string;
   let data: string;
   before("needs Linux, as containers do", function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
   });
   beforeEach(() => {
     root = fs.mkdtempSync(join(tmpdir(), "skein-fill-"));

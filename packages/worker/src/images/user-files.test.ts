@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,7 @@ describe("an image's user files", () => {
   let directory: string;
   before(function () {
     directory = mkdtempSync(join(tmpdir(), "skein-user-files-"));
-    if (process.platform !== "linux") this.skip(); // Layers are unpacked with GNU tar.
+    needLinux(this); // Layers are unpacked with GNU tar.
   });
   after(() => rmSync(directory, { recursive: true }));
 

@@ -1,4 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -156,7 +157,7 @@ describe("paths beside a Compose file", () => {
 
   describe("in a repository", () => {
     before(function needGit() {
-      if (spawnSync("git", ["--version"]).status !== 0) this.skip();
+      if (spawnSync("git", ["--version"]).status !== 0) skip(this, "it needs git");
     });
 
     it("are code if git tracks their files, unless a mount, key or name decides", async () => {

@@ -1,5 +1,6 @@
 /** Packs and unpacks directories on a real file system. */
 import { promises as fs } from "node:fs";
+import { needLinux } from "../skip.testing.ts";
 import os from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -53,7 +54,7 @@ describe("bundles on disk", () => {
   });
 
   it("keep names that are not UTF-8", async function latin() {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     const at = (path: string): Buffer => Buffer.from(join(root, path), "latin1");
     await fs.mkdir(at("source/d\xe9"), { recursive: true });
     await fs.writeFile(at("source/d\xe9/caf\xe9"), "latin");

@@ -1,5 +1,6 @@
 /** Tests a node's private files: unencrypted, locked, unlocked, and locked with a new key. */
 import { createHash } from "node:crypto";
+import { needLinux } from "../skip.testing.ts";
 import fs, {
   chmodSync,
   existsSync,
@@ -52,7 +53,7 @@ describe("locked keys", () => {
   const secret = Buffer.from(storeKey.key).toString("base64");
 
   before(async function () {
-    if (process.platform !== "linux") this.skip(); // The unlock key is kept in a tmpfs.
+    needLinux(this); // The unlock key is kept in a tmpfs.
     const id = clusterId("c1");
     const now = wallTime(Date.now());
     const authority = await createRootCa({ clusterId: id, now });

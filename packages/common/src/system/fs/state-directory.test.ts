@@ -1,4 +1,5 @@
 import { chmodSync, chownSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { needRoot } from "../skip.testing.ts";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -23,7 +24,7 @@ describe("a state directory that exists", () => {
   });
 
   it("is refused if it is another user's (needs root)", function () {
-    if (process.getuid?.() !== 0) this.skip();
+    needRoot(this);
     chownSync(path, 64_321, 64_321);
     expect(makeDirectoryPrivate(path)).to.include("belongs to another user");
   });

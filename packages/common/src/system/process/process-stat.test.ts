@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { skip } from "../skip.testing.ts";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { Worker } from "node:worker_threads";
@@ -28,7 +29,9 @@ describe("a process's kernel status", () => {
   });
 
   it("lists a child that another thread has started", async function () {
-    if (listThreadChildren(process.pid) === undefined) this.skip();
+    if (listThreadChildren(process.pid) === undefined) {
+      skip(this, "it needs a kernel that lists children in /proc");
+    }
     const start = `const { pid } = require("child_process").spawn("sleep", ["60"]);
       require("worker_threads").parentPort.postMessage(pid);`;
     const thread = new Worker(start, { eval: true, execArgv: [] });

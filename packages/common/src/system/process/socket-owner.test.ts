@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer, type Server } from "node:net";
+import { skip } from "../skip.testing.ts";
 import { expect } from "chai";
 import { findPortListeners, formatSocketOwner } from "./socket-owner.ts";
 
@@ -21,7 +22,7 @@ describe("socket owner", () => {
   for (const { name, bound, asked, found } of cases) {
     it(`sees who listens on ${name}`, async function () {
       const opened = await listen(bound).catch(() => undefined);
-      if (opened === undefined) return this.skip(); // No IPv6 here.
+      if (opened === undefined) skip(this, "it needs IPv6");
       const owners = await findPortListeners(asked, opened.port);
       opened.server.close();
       expect(owners.map((owner) => owner.process?.pid)).to.deep.equal(found ? [process.pid] : []);

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { needLinux } from "../skip.testing.ts";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +21,7 @@ describe("marks of a task's process", () => {
   let child: ChildProcess | undefined;
 
   before(function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     directory = mkdtempSync(join(tmpdir(), "skein-marks-"));
     mkdirSync(join(directory, "task-1"));
   });

@@ -1,4 +1,5 @@
 import fs from "node:fs";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
@@ -10,7 +11,7 @@ import { extractContainerFiles, packContainerFiles } from "./container-tar.ts";
 
 describe("copying a container's files", () => {
   before(function () {
-    if (process.platform !== "linux") this.skip(); // Containers need Linux.
+    needLinux(this); // Containers need Linux.
   });
   let base = "";
   let files: ContainerFiles;

@@ -1,4 +1,5 @@
 import { createSocket } from "node:dgram";
+import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces, tmpdir } from "node:os";
@@ -25,7 +26,9 @@ describe("the machine's name servers", () => {
   });
 
   it("are asked over IPv6", async function () {
-    if (!networkInterfaces()["lo"]?.some(({ address }) => address === "::1")) this.skip();
+    if (!networkInterfaces()["lo"]?.some(({ address }) => address === "::1")) {
+      skip(this, "it needs IPv6");
+    }
     const echo = createSocket("udp6").bind(0, "::1");
     echo.on("message", (bytes, from) => echo.send(bytes, from.port, from.address));
     await once(echo, "listening");

@@ -1,5 +1,6 @@
 /** The mount script on a machine where other programs make and remove directories meanwhile. */
 import { spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +12,9 @@ describe("a task's mounts beside changing directories", () => {
 
   beforeEach(function () {
     // Only root can make a mount namespace and then act outside of it.
-    if (spawnSync("unshare", ["-m", "true"]).status !== 0) this.skip();
+    if (spawnSync("unshare", ["-m", "true"]).status !== 0) {
+      skip(this, "it needs the right to create a mount namespace");
+    }
     directory = mkdtempSync(join(tmpdir(), "skein-mounts-"));
     mkdirSync(join(directory, "other"));
   });

@@ -1,5 +1,6 @@
 /** Tests of the node's secret directories, whose parent is world-writable. */
 import { execFileSync, spawnSync } from "node:child_process";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
@@ -14,7 +15,8 @@ describe("secrets of tasks beside directories of other users", () => {
   let directory = "";
 
   beforeEach(function () {
-    if (process.platform !== "linux" || process.getuid?.() !== 0) this.skip();
+    needLinux(this);
+    needRoot(this);
     directory = mkdtempSync("/dev/shm/test-");
     chmodSync(directory, 0o755);
     process.env["XDG_RUNTIME_DIR"] = directory;
@@ -82,7 +84,7 @@ describe("secrets when a logout removes their directory", () => {
   let files: SecretFiles;
 
   beforeEach(function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     lasting = mkdtempSync("/dev/shm/test-");
     login = join(lasting, "login");
     mkdirSync(login);
@@ -99,7 +101,7 @@ describe("secrets when a logout removes their directory", () => {
   });
 
   it("stay in /run/secrets of a running task", async function () {
-    if (spawnSync("unshare", ["-rm", "true"]).status !== 0) this.skip();
+    if (spawnSync("unshare", ["-rm", "true"]).status !== 0) skip(this, "it needs user namespaces");
     const written = await files.write(spec, owner);
     const all = (written.ok ? written.value?.mounts : []) as readonly PlannedMount[];
     const mounts = all.filter(({ target }) => target.startsWith("/run/secrets"));

@@ -1,4 +1,5 @@
 import fs from "node:fs";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
@@ -16,7 +17,7 @@ describe("retired copies of anonymous volumes", () => {
   let copies: AnonymousCopies;
 
   before(function () {
-    if (process.platform !== "linux") this.skip(); // Only Linux has mounts.
+    needLinux(this); // Only Linux has mounts.
   });
   beforeEach(async () => {
     root = fs.mkdtempSync(join(tmpdir(), "skein-copies-"));

@@ -1,4 +1,5 @@
 import { execFileSync, execSync, spawnSync } from "node:child_process";
+import { skip } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -31,7 +32,7 @@ describe("the disks that hold data (needs root)", () => {
     root = realpathSync(mkdtempSync(join(tmpdir(), "skein-disks-")));
     disk = join(root, "a disk");
     mkdirSync(join(root, "state"));
-    if (!mount(disk)) this.skip();
+    if (!mount(disk)) skip(this, "it needs the right to mount");
   });
   afterEach(() => {
     for (const path of [...mounted].reverse()) unmount(path);

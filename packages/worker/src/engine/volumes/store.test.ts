@@ -1,4 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import {
   mkdirSync,
   mkdtempSync,
@@ -23,7 +24,9 @@ describe("the owner of a volume (needs root)", () => {
   let root = "";
   let own = 0;
   before(function () {
-    if (findServiceUidRange() === undefined) this.skip();
+    if (findServiceUidRange() === undefined) {
+      skip(this, "it needs root with the right to switch users");
+    }
     own = must(findServiceUidRange(), "own users").first;
     root = mkdtempSync(join(tmpdir(), "skein-volumes-"));
   });
@@ -59,7 +62,7 @@ describe("the owner of a volume (needs root)", () => {
 
 describe("replacing a volume (needs GNU tar)", () => {
   before(function () {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
   });
   const replace = { replaces: true, requireUnused: () => undefined };
   let root = "";
@@ -88,7 +91,8 @@ describe("replacing a volume (needs GNU tar)", () => {
   });
 
   it("keeps file capabilities and other extended attributes (needs root)", async function () {
-    if (process.getuid?.() !== 0 || spawnSync("python3", ["-V"]).status !== 0) this.skip();
+    needRoot(this);
+    if (spawnSync("python3", ["-V"]).status !== 0) skip(this, "it needs python3");
     // CAP_NET_BIND_SERVICE, permitted and effective, in revision 2 of the kernel's format.
     const capability = "0100000200040000000000000000000000000000";
     const attributes = { "security.capability": capability, "trusted.a": "01", "user.b": "02" };

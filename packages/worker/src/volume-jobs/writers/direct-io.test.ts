@@ -1,4 +1,5 @@
 import { constants, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
@@ -12,7 +13,7 @@ describe("unsettled files", () => {
   afterEach(() => rmSync(root, { recursive: true }));
 
   it("are found by fdinfo alone, as for a process with a subordinate ID", function find() {
-    if (process.platform !== "linux") this.skip();
+    needLinux(this);
     const { O_DIRECT, O_RDWR } = constants;
     mkdirSync(join(root, "group"));
     writeFileSync(join(root, "group/cgroup.procs"), "7\n");
