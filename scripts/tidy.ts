@@ -7,7 +7,7 @@ import { RELEASES } from "./reference/releases.ts";
 import { findFiles } from "./test/find-files.ts";
 import { checkFile, parseSource } from "./tidy/check-file.ts";
 import { checkCycles, checkFrozen, FROZEN_LIST } from "./tidy/check-graph.ts";
-import { checkLayers, checkMap, MAP_PAGE } from "./tidy/check-layout.ts";
+import { checkLayers, checkMap, checkTestMap, MAP_PAGE, TEST_MAP_PAGE } from "./tidy/check-layout.ts";
 import { checkPages } from "./tidy/check-pages.ts";
 import { checkHistory, checkLengths } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
@@ -39,6 +39,7 @@ findings.push(
   ...checkLengths(pages),
   ...checkLayers(production),
   ...checkMap(findFiles("packages/*/src/**"), read(MAP_PAGE)),
+  ...checkTestMap(files, read(TEST_MAP_PAGE)),
   ...checkCycles(graph),
   ...checkFrozen(graph, read(FROZEN_LIST)),
   ...checkNames(sources),

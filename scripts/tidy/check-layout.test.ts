@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkLayers, checkMap } from "./check-layout.ts";
+import { checkLayers, checkMap, checkTestMap } from "./check-layout.ts";
 import { isUpward } from "./zones.ts";
 
 const PATHS = ["main.ts", "api/a.ts", "api/shell/routes/b.ts"].map(
@@ -49,6 +49,17 @@ describe("tidy, on the map of the code", () => {
     expect(found(rows)).to.deep.equal([
       "cli/src/a is gone: remove it",
       "cli/src/b is gone: remove it",
+    ]);
+  });
+});
+
+describe("tidy, on the map of the tests", () => {
+  it("finds a folder without a row of its own, and a row without a folder", () => {
+    const paths = ["test/README.md", "test/a/deep/a.ts", "test/b/b.ts", "scripts/test/d/d.ts"];
+    const found = checkTestMap(paths, "| `a` | Unlike `b` |\n| `c` | |");
+    expect(found.map(({ advice }) => advice)).to.deep.equal([
+      "add a row for b",
+      "c is gone: remove it",
     ]);
   });
 });

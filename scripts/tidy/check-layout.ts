@@ -1,8 +1,9 @@
-/** Every folder has a layer, and a place on the map. Both checks take the paths of the sources. */
+/** Every folder has a layer, and a place on a map. The checks take the paths of the files. */
 import type { Finding } from "./finding.ts";
 import { FOLDERS, findLayer } from "./zones.ts";
 
 export const MAP_PAGE = "docs/internals/architecture.md";
+export const TEST_MAP_PAGE = "test/README.md";
 
 /** The imports of a folder without a layer would not be checked. */
 export function checkLayers(paths: readonly string[], folders = FOLDERS): readonly Finding[] {
@@ -26,6 +27,16 @@ export function checkMap(paths: readonly string[], page: string): readonly Findi
     ...missing.map((path) => `add ${path} to the map of the code`),
     ...named.filter((path) => !present.has(path)).map((path) => `${path} is gone: remove it`),
   ].map((advice) => ({ path: MAP_PAGE, line: 1, rule: "map", advice }));
+}
+
+/** Each folder of `test/` is the first cell of a row. */
+export function checkTestMap(paths: readonly string[], page: string): readonly Finding[] {
+  const present = new Set(paths.flatMap((path) => /^test\/([^/]+)\//.exec(path)?.[1] ?? []));
+  const named: readonly string[] = page.match(/(?<=^\| `)[^`]+(?=` \|)/gm) ?? [];
+  return [
+    ...[...present].filter((name) => !named.includes(name)).map((name) => `add a row for ${name}`),
+    ...named.filter((name) => !present.has(name)).map((name) => `${name} is gone: remove it`),
+  ].map((advice) => ({ path: TEST_MAP_PAGE, line: 1, rule: "map", advice }));
 }
 
 /** `packages/cli/src/api/host.ts` is in `cli/src` and `cli/src/api`. */
