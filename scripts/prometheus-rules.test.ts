@@ -1,7 +1,7 @@
 /** The example rules for Prometheus are valid, and use only metrics that Skein has. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { readFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { findMetrics, readSource } from "./reference/names.ts";
 

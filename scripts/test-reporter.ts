@@ -30,7 +30,9 @@ class OutcomeReporter extends Mocha.reporters.Dot {
       passes.push({ ...identify(test), title: test.title });
       times.push({ title: test.fullTitle(), ms: test.duration ?? 0 });
     });
-    runner.on("pending", (test) => pending.push({ ...identify(test), reason: readSkipReason(test) }));
+    runner.on("pending", (test) =>
+      pending.push({ ...identify(test), reason: readSkipReason(test) }),
+    );
     // A failed hook is reported here too, with the hook's title and the file of its tests.
     runner.on("fail", (test, error: unknown) => {
       const message = error instanceof Error ? error.message : String(error);

@@ -7,7 +7,13 @@ import { RELEASES } from "./reference/releases.ts";
 import { findFiles } from "./test/find-files.ts";
 import { checkFile, parseSource } from "./tidy/check-file.ts";
 import { checkCycles, checkFrozen, FROZEN_LIST } from "./tidy/check-graph.ts";
-import { checkLayers, checkMap, checkTestMap, MAP_PAGE, TEST_MAP_PAGE } from "./tidy/check-layout.ts";
+import {
+  checkLayers,
+  checkMap,
+  checkTestMap,
+  MAP_PAGE,
+  TEST_MAP_PAGE,
+} from "./tidy/check-layout.ts";
 import { checkPages } from "./tidy/check-pages.ts";
 import { checkHistory, checkLengths } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
@@ -28,7 +34,9 @@ for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
   findings.push(...checkFile(source));
   if (path.startsWith("packages/")) graph.set(path, listImports(source));
 }
-const production = files.filter((path) => /^packages\/.*\.tsx?$/.test(path) && zoneOf(path) !== "test");
+const production = files.filter(
+  (path) => /^packages\/.*\.tsx?$/.test(path) && zoneOf(path) !== "test",
+);
 const sources = new Map(production.map((path) => [path, read(path)]));
 findings.push(
   ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),

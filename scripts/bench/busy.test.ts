@@ -1,5 +1,5 @@
-import { expect } from "chai";
 import { needLinux } from "@skein/common/system/skip.testing";
+import { expect } from "chai";
 import { type CpuSnapshot, computeCpuLoad, readCpuSnapshot } from "./busy.ts";
 import { type BenchRecord, measureForPage } from "./published-run.ts";
 

@@ -42,7 +42,11 @@ describe("a skipped test", () => {
   const pending = ["one", "two"].map((fullTitle) => ({ file: "b", fullTitle, reason: "no git" }));
 
   it("is named with its reason, and fails a strict run", () => {
-    expect(report({ pending }, false)).to.deep.equal(["skipped: one (b): no git", "skipped: two (b): no git", "1 passed, 0 failed"]);
+    expect(report({ pending }, false)).to.deep.equal([
+      "skipped: one (b): no git",
+      "skipped: two (b): no git",
+      "1 passed, 0 failed",
+    ]);
     expect(report({ pending }, true)).to.deep.equal([
       "failed: skipped, and not listed in scripts/test/skips.ts: one (b): no git",
       "failed: skipped, and not listed in scripts/test/skips.ts: two (b): no git",

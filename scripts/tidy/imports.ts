@@ -48,7 +48,8 @@ export function checkImport(path: string, specifier: string): string | undefined
   }
   const target = targetPath(path, specifier);
   if (target === undefined) return undefined;
-  if (target.endsWith(".test.ts")) return "nothing imports a test: move what both need to a fixture";
+  if (target.endsWith(".test.ts"))
+    return "nothing imports a test: move what both need to a fixture";
   const own = packageOf(path);
   const other = packageOf(target);
   if (own !== undefined && (target.startsWith("test/") || target.startsWith("scripts/"))) {

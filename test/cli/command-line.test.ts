@@ -1,8 +1,8 @@
 /** Command-line errors that are reported without a cluster. */
 import { writeFileSync } from "node:fs";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { IS_CLOSED } from "../support/closed-clone.ts";
 import { type CommandResult, lines, makeDirectory, Shell } from "./support/shell.ts";

@@ -1,8 +1,8 @@
 /** Skein gives the probe image the answers that dockerd gave, except for the known differences. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { needContainerNetworks } from "../images/busybox.ts";
 import { grantIds } from "../images/support/grant-ids.ts";

@@ -3,8 +3,8 @@
  * examples/clients, and the fields that Traefik and Prometheus read.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";

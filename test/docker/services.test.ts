@@ -1,7 +1,7 @@
 /** Creates every kind of service with the unmodified docker CLI, against real processes. */
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
 import { expect } from "chai";
 import { DockerCli } from "../support/docker-cli.ts";

@@ -3,11 +3,11 @@
  * redeploy, update under load, rollback and removal.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textAt } from "@skein/cli/api/json-path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { CLIS, DockerCli, isRecordedVersion, readCliVersion } from "../support/docker-cli.ts";
 import { findFreePort } from "../support/free-port.ts";

@@ -1,8 +1,8 @@
 /** Fills a small tmpfs that holds the log of the only manager. Needs root. */
 import { spawnSync } from "node:child_process";
-import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { pause } from "../support/wait.ts";

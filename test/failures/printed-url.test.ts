@@ -1,8 +1,8 @@
 /** The URLs of a local cluster act as a load balancer, for public ports and loopback ports. */
 import { isPidAlive } from "@skein/cli/local/processes";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { killProcess } from "@skein/common/system/process/kill";
 import { findPortListeners } from "@skein/common/system/process/socket-owner";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";

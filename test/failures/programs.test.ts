@@ -1,8 +1,8 @@
 /** Typical user programs: with a hard-coded, wrong or unused port, busy, or in Python. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { rmSync, writeFileSync } from "node:fs";
 import { textAt } from "@skein/cli/api/json-path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BACKEND_WAIT_MS, CONNECT_TIMEOUT_MS } from "../../packages/worker/src/limits.ts";
 import { findFreePort } from "../support/free-port.ts";

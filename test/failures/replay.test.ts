@@ -1,6 +1,5 @@
 /** Failures of real processes are saved as incidents, and replayed without the cluster. */
 import { execFile, spawn, spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import {
   mkdtempSync,
@@ -14,6 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { numberAt } from "@skein/cli/api/json-path";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { Lane } from "../canary/lane.ts";
 import { RAFT_BUGS } from "../canary/raft-bugs.ts";

@@ -1,8 +1,8 @@
 /** A stack's volumes and their automatic standbys leave the disks with the stack. */
 import { spawnSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { needRestic } from "../support/s3-server.ts";
 import { eventually, until } from "../support/wait.ts";

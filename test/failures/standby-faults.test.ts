@@ -3,10 +3,10 @@
  * changes or syncs a file. The full tier stops at a few of them, and the long tier at all.
  */
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync } from "node:fs";
-import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { IS_LONG } from "../support/tier.ts";
 import { eventually, pause } from "../support/wait.ts";

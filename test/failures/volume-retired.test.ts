@@ -1,8 +1,8 @@
 /** Each command that retires a copy prints commands that read it and bring it back. */
 import { execFileSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { needRestic } from "../support/s3-server.ts";
 import { until } from "../support/wait.ts";

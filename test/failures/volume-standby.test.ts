@@ -1,9 +1,9 @@
 /** A service that writes is captured, moved, and promoted when its node is cut off. */
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { listAt, textAt } from "@skein/cli/api/json-path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";

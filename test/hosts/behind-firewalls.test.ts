@@ -3,12 +3,12 @@
  * the managers' port, and one is behind NAT. The cluster also has two managers and a normal worker.
  */
 import { execFile, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { listAt, textAt } from "@skein/cli/api/json-path";
 import { containerId } from "@skein/common/api/container";
 import { taskId } from "@skein/common/ids";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { timeUntil, until } from "../support/wait.ts";

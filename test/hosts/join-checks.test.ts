@@ -140,7 +140,7 @@ describe("the checks of a join", function joinChecks() {
   });
 
   it("only warn of an earlier release, but wait for the vote", async function released() {
-        needRelease(this, UNCHECKED_RELEASE);
+    needRelease(this, UNCHECKED_RELEASE);
     const old = buildRelease(UNCHECKED_RELEASE);
     cleanups.push(() => old.remove());
     const { root } = old;

@@ -1,6 +1,5 @@
 /** The disk of the power-cut tests. No test here cuts anything but a disk that it has created. */
 import { spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import {
   closeSync,
@@ -13,6 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import {
   canUseLoopDisks,

@@ -1,6 +1,5 @@
 /** The data in an image's `VOLUME` outlives its task, and the printed commands bring it back. */
 import { execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +7,7 @@ import { listAt, textAt } from "@skein/cli/api/json-path";
 import { containerId } from "@skein/common/api/container";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip } from "@skein/common/system/skip.testing";
 import { ANONYMOUS_COPIES_MAX } from "@skein/worker/limits";
 import { expect } from "chai";
 import { NOBODY, needRootless } from "../kernel/rootless.ts";

@@ -1,9 +1,9 @@
 /** Standalone containers on overlay networks, and `--network host`: a manager and a worker. */
 import { spawnSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { NOBODY, needRootless } from "../kernel/rootless.ts";

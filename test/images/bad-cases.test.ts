@@ -1,6 +1,5 @@
 /** Crashes during an image's download and unpacking, and a container that ignores SIGTERM. */
 import { readdirSync } from "node:fs";
-import { skipSuite } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { must } from "@skein/common/assert";
@@ -8,6 +7,7 @@ import { nodeId } from "@skein/common/ids";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { listProcesses } from "../integration/support/engine-bench.ts";
 import { makeImage } from "../support/image.ts";

@@ -1,6 +1,5 @@
 /** Bridge networks of standalone containers: real namespaces, with busybox as the container. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -10,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { nodeId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
+import { skip } from "@skein/common/system/skip.testing";
 import { type BridgeNamespaces, BridgeNetworks } from "@skein/worker/planes/bridge/bridges";
 import type { BridgeMember } from "@skein/worker/planes/bridge/members";
 import { expect } from "chai";

@@ -1,12 +1,12 @@
 /** Builds on a real node, by `skein` and by the docker CLI, as root and as an ordinary user. */
 import { execFileSync } from "node:child_process";
-import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip, skipSuite } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { CLIS, DockerCli, readCliVersion } from "../support/docker-cli.ts";
 import { findFreePort } from "../support/free-port.ts";

@@ -1,8 +1,8 @@
 /** A static busybox gives test containers a web server and its clients. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { networkInterfaces } from "node:os";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 
 export const BUSYBOX = findHostTool("busybox");
 

@@ -1,9 +1,9 @@
 /** A container's states, start errors, execs and signals are Docker's. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { BoxMachine } from "./support/box-machine.ts";

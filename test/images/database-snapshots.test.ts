@@ -9,7 +9,6 @@
  * takes 200, also of PostgreSQL and Redis.
  */
 import { execFile } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,6 +19,7 @@ import { volumeSetListSchema } from "@skein/common/api/volume-set-responses";
 import { must } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { taskId } from "@skein/common/ids";
+import { skip } from "@skein/common/system/skip.testing";
 import { standbyStateSchema } from "@skein/worker/volume-jobs/standby/rules";
 import { expect } from "chai";
 import * as v from "valibot";

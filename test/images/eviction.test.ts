@@ -1,9 +1,9 @@
 /** A follower evicts what deploys have built, for a write that needs nearly its whole disk. */
 import { existsSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BuildBench, checkBuildSupport } from "./support/build-bench.ts";
 

@@ -1,9 +1,9 @@
 /** A build that sends only the changed files, and makes several layers of a large COPY. */
 import { execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { listAt } from "@skein/cli/api/json-path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { pause } from "../support/wait.ts";
 import { BuildBench, checkBuildSupport } from "./support/build-bench.ts";

@@ -1,12 +1,12 @@
 /** Updates on a worker with a small disk, beside one with room. Tests run in order. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { skipSuite } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { nodeId } from "@skein/common/ids";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { mountSmallDisk } from "../failures/support/small-disk.ts";
 import { until } from "../support/wait.ts";

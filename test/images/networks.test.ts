@@ -3,7 +3,6 @@
  * loopback plane, where other tasks share the host's network.
  */
 import { createSocket } from "node:dgram";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { createServer } from "node:http";
@@ -13,6 +12,7 @@ import { containerId } from "@skein/common/api/container";
 import { must } from "@skein/common/assert";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { findFreePort } from "../support/free-port.ts";

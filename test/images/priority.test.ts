@@ -1,9 +1,9 @@
 /** What a node starts for its users ranks below its agent when memory or CPU runs short. */
 import fs from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { getPriority } from "node:os";
 import { join } from "node:path";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
+import { skip } from "@skein/common/system/skip.testing";
 import { defaultOomScore } from "@skein/worker/engine/limits/priority";
 import { expect } from "chai";
 import { NOBODY } from "../kernel/rootless.ts";

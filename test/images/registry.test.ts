@@ -1,13 +1,13 @@
 /** Moves images among a real registry, skopeo, the docker CLI and a cluster. Tests run in order. */
 
 import { execFile } from "node:child_process";
-import { skipSuite } from "@skein/common/system/skip.testing";
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { nodeId } from "@skein/common/ids";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skipSuite } from "@skein/common/system/skip.testing";
 import { layerPath } from "@skein/worker/images/image-layers";
 import { expect } from "chai";
 import { DockerCli } from "../support/docker-cli.ts";

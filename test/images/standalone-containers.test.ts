@@ -1,9 +1,9 @@
 /** `docker run` and `docker compose` on one machine: first standalone, then as a manager. */
 import { spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { DockerCli } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";

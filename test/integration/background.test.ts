@@ -1,6 +1,5 @@
 /** Background work, with real processes and cgroups. */
 import { execFileSync, spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { getPriority, tmpdir } from "node:os";
@@ -18,6 +17,7 @@ import {
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import { withRestic } from "@skein/common/system/restic/restic";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { needRestic } from "../support/s3-server.ts";

@@ -4,7 +4,6 @@
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,6 +14,7 @@ import { noMetrics } from "@skein/common/io/metrics";
 import type { Task } from "@skein/common/model/task";
 import { ok } from "@skein/common/result";
 import { type HttpStreamServer, serveHttpStreams } from "@skein/common/system/http/http-server";
+import { skip } from "@skein/common/system/skip.testing";
 import { systemClock } from "@skein/common/system/system-clock";
 import { ContainerApi } from "@skein/worker/api/container-api";
 import type { ContainerDeps } from "@skein/worker/api/deps";

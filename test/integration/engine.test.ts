@@ -1,13 +1,13 @@
 /** Tests the process engine on real processes: exits, stopping, adoption and cleanup. */
 
 import { execFileSync } from "node:child_process";
-import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
 import { readUlimit } from "@skein/common/model/ulimit";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import { START_CPU_MS_MAX } from "@skein/worker/engine/process/stat";
 import { expect } from "chai";

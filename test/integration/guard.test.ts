@@ -1,6 +1,5 @@
 /** A singleton's guard, with real processes and without a cluster. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,6 +12,7 @@ import { readBootId } from "@skein/common/system/process/boot-id";
 import { removeEmptyCgroups } from "@skein/common/system/process/cgroups";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
+import { skip } from "@skein/common/system/skip.testing";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import { GuardProcessWatchdog } from "@skein/worker/engine/guard/guards";
 import { readProcessIdentity } from "@skein/worker/engine/guard/lease-file";

@@ -1,7 +1,6 @@
 /** Loads, pulls and unpacks images without a cluster, including the failure cases. */
 
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { existsSync, promises as fs } from "node:fs";
 import os from "node:os";
@@ -22,6 +21,7 @@ import type { ImageTransferOptions } from "@skein/common/system/image/pull-push"
 import { pullImage, pushImage, requireImageReference } from "@skein/common/system/image/pull-push";
 import { parseRegistryAuth } from "@skein/common/system/image/registry-login";
 import { saveImages } from "@skein/common/system/image/save";
+import { skip } from "@skein/common/system/skip.testing";
 import { instant } from "@skein/common/time";
 import { ensureImage } from "@skein/manager/images/service-images";
 import {

@@ -1,7 +1,6 @@
 /** Runs images as containers, with real disks and a real `crun`, but no cluster. */
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createReadStream, existsSync, promises as fs, mkdirSync, readdirSync } from "node:fs";
 import os from "node:os";
 import { join } from "node:path";
@@ -10,6 +9,7 @@ import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { requireImage } from "@skein/common/system/image/image-store";
 import { loadImages } from "@skein/common/system/image/load";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { systemClock } from "@skein/common/system/system-clock";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import { buildSpawnCommand } from "@skein/worker/engine/process/launch";

@@ -21,12 +21,12 @@
  * Skein differs only where Caddy loses bytes or hides the failure.
  */
 import { createHash } from "node:crypto";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Random } from "@skein/common/io/random";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../packages/worker/src/limits.ts";
 import { seededRandom } from "../sim/seeded-random.ts";

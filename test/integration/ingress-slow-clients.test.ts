@@ -3,7 +3,6 @@
  * every timeout expires while a client waits.
  */
 import { once } from "node:events";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { readFileSync } from "node:fs";
 import * as http2 from "node:http2";
 import { connect, type Socket } from "node:net";
@@ -11,6 +10,7 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import * as tls from "node:tls";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { SPLICE_QUEUE_BYTES_MAX } from "../../packages/worker/src/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
@@ -155,7 +155,7 @@ describe("ingress with slow clients", function () {
   }
 
   async function skip(milliseconds: number, ticks = 1): Promise<void> {
-    for (const it of nodes) it.skip(milliseconds);
+    for (const each of nodes) each.skip(milliseconds);
     await pause(ticks * TICK_MS);
   }
 

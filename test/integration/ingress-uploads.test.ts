@@ -1,6 +1,5 @@
 /** Uploads from slow clients, and responses that come before an upload has ended. */
 import { createHash } from "node:crypto";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { promises as fs, readdirSync, readlinkSync, statSync } from "node:fs";
 import * as http from "node:http";
@@ -13,6 +12,7 @@ import { buffer, text } from "node:stream/consumers";
 import { mock } from "node:test";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { socketTcp } from "@skein/worker/dataplane/shell/socket-tcp";
 import { expect } from "chai";
 import { HTTP_BUFFERED_BODIES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";

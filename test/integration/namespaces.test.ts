@@ -3,10 +3,10 @@
  * from the node, and that they exit, stop, are health-checked and are adopted like other tasks.
  */
 import { execFile, execFileSync, spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import type { RunSpec, TaskMount } from "@skein/worker/engine/engine";
 import { TaskNamespaces } from "@skein/worker/engine/mounts/namespaces";
 import { buildSpawnCommand, findExecutableInNamespaces } from "@skein/worker/engine/process/launch";

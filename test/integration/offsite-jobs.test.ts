@@ -3,7 +3,6 @@
  * The long tier has the faults, and uses every restic on PATH.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { needRoot, skipSuite } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
@@ -19,6 +18,7 @@ import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import { listResticSnapshots, maybeCreateRepository } from "@skein/common/system/restic/repository";
 import { withRestic } from "@skein/common/system/restic/restic";
 import { listSetSnapshots } from "@skein/common/system/restic/set-history";
+import { needRoot, skipSuite } from "@skein/common/system/skip.testing";
 import { createOffsiteHandlers } from "@skein/worker/volume-jobs/offsite-handlers";
 import { expect } from "chai";
 import { startSftpServer } from "../support/sftp-server.ts";

@@ -1,10 +1,10 @@
 /** Probes of real programs: what /proc shows of their ports, and that they see no connection. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import type { PortProbe } from "../../packages/worker/src/dataplane/probe.ts";
 import { PortProbes } from "../../packages/worker/src/dataplane/shell/port-probes.ts";

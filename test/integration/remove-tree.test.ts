@@ -1,6 +1,5 @@
 /** Removes real trees. A script named `rm` on the PATH records each process, and can hold it. */
 import { execFileSync, spawn } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,6 +8,7 @@ import { deleteEntries } from "@skein/common/system/fs/delete-entries";
 import { discardTree, removeTree, resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { buildSync } from "esbuild";
 import { grantIds } from "../images/support/grant-ids.ts";

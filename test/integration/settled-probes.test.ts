@@ -1,10 +1,10 @@
 /** The first probe after a change notices it, also if the task's socket tables were cached. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { taskId } from "@skein/common/ids";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
+import { needRoot } from "@skein/common/system/skip.testing";
 import type { ProbeResult } from "@skein/worker/dataplane/probe";
 import { PortProbes } from "@skein/worker/dataplane/shell/port-probes";
 import { getSocketTables } from "@skein/worker/dataplane/shell/socket-cache";

@@ -1,8 +1,8 @@
 /** The copy process with bad input from a task or a peer, and on nodes without root. */
 import { spawnSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import * as fs from "node:fs";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import type { Entry } from "@skein/worker/volume-jobs/copy/entry";
 import { encodeEdit, PATCH_FIRST_LINE, PATCH_RECORD } from "@skein/worker/volume-jobs/copy/patch";
 import { RecordWriter } from "@skein/worker/volume-jobs/copy/record-file";
@@ -15,7 +15,7 @@ import {
   findProgram,
   findScript,
   getError,
-    listTree,
+  listTree,
   PYTHON,
   run,
   unwrap,

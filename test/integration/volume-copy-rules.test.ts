@@ -1,17 +1,11 @@
 /** Each rule of a capture has a write that is copied with the rule, and missed without it. */
 import * as fs from "node:fs";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import type { CaptureRequest } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 import { pause } from "../support/wait.ts";
-import {
-  CopyFixture,
-  createFreeze,
-  findScript,
-  getError,
-    run,
-} from "./volume-copy/fixture.ts";
+import { CopyFixture, createFreeze, findScript, getError, run } from "./volume-copy/fixture.ts";
 import { buildMutant } from "./volume-copy/mutant.ts";
 
 const MAPPER = `import mmap, sys

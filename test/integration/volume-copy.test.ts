@@ -1,11 +1,11 @@
 /** Copies of volumes by patches, with the real copy process and without a cluster. */
 import { spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { fail, ok } from "@skein/common/result";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import type { CaptureRequest } from "@skein/worker/volume-jobs/copy/interfaces";
 import { expect } from "chai";
 import { IS_LONG, selectRows } from "../support/tier.ts";
@@ -16,7 +16,7 @@ import {
   expectTree,
   findScript,
   getError,
-    listTree,
+  listTree,
   PYTHON,
   run,
   unwrap,

@@ -1,6 +1,5 @@
 /** Pauses and locks of a volume, with real processes and cgroups. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { connect } from "node:net";
@@ -13,6 +12,7 @@ import type { VolumeJobOf } from "@skein/common/model/volume-job";
 import { readBootId } from "@skein/common/system/process/boot-id";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { systemClock } from "@skein/common/system/system-clock";
 import { PortProbes } from "@skein/worker/dataplane/shell/port-probes";
 import {

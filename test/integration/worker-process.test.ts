@@ -1,7 +1,6 @@
 /** Runs a real worker process against a fake leader over the real network. */
 
 import { type ChildProcess, fork, spawnSync } from "node:child_process";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,6 +14,7 @@ import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { killProcess } from "@skein/common/system/process/kill";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/certificates";

@@ -4,7 +4,6 @@
  * come last. The loopback plane runs twice: with `host` tasks, and with `--own-network`.
  */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -12,6 +11,7 @@ import { Agent, createServer, get } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { BUSYBOX } from "../images/busybox.ts";

@@ -1,8 +1,9 @@
 /** Helpers for testing the rootless plane, which gives tasks their own networks without root. */
-import { needRoot, skip } from "@skein/common/system/skip.testing";
+
 import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { IS_CLOSED } from "../support/closed-clone.ts";
 import { asUser } from "../support/machine.ts";
 

@@ -3,7 +3,6 @@
  * an unmodified docker. Every write is recorded in the audit log.
  */
 import { execFile } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { type RequestOptions, request } from "node:https";
@@ -12,6 +11,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { READ_ONLY_ENDPOINTS } from "@skein/common/api/read-only";
 import { API_ROUTES } from "@skein/common/api/routes";
+import { skip } from "@skein/common/system/skip.testing";
 import { requestJoinCertificate } from "@skein/common/system/tls/ca-client";
 import { expect } from "chai";
 import { readCliVersion } from "../support/docker-cli.ts";

@@ -1,10 +1,10 @@
 /** With autolock, a manager's disk holds no readable key, and a restart needs the unlock key. */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { DockerCli, readCliVersion } from "../support/docker-cli.ts";
 import { Machine } from "../support/machine.ts";

@@ -1,11 +1,11 @@
 /** A cluster is rebuilt from only a bucket, its credentials and the passphrase. */
 import { execFile, execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { chmodSync, chownSync, cpSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { removeScratch } from "../support/remove-scratch.ts";

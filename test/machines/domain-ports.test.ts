@@ -1,12 +1,12 @@
 /** Domains for two ports of one service, and a redirect between hosts, on a real cluster. */
 import { once } from "node:events";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { writeFileSync } from "node:fs";
 import { request as requestHttp } from "node:http";
 import { connect } from "node:http2";
 import { request as requestHttps } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { createSelfSigned } from "../support/tls.ts";

@@ -1,9 +1,9 @@
 /** `--domain` on a real cluster, with Pebble as the authority. */
 import { once } from "node:events";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { createServer } from "node:http";
 import { connect } from "node:tls";
 import { fetchText } from "@skein/common/system/outbound/client";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { type CommandResult, LocalCluster } from "../support/local-cluster.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";

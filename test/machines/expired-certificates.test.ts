@@ -1,9 +1,9 @@
 /** Clusters that were off for longer than their certificates last. libfaketime sets the clocks. */
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { skip } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fieldAt, listAt, textAt } from "@skein/cli/api/json-path";
+import { skip } from "@skein/common/system/skip.testing";
 import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
 import { isValidAt } from "@skein/common/trust/expiry";
 import { expect } from "chai";

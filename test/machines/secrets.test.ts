@@ -1,9 +1,9 @@
 /** A secret reaches its tasks as a file in memory, and appears nowhere else on the machine. */
 
 import { spawnSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { asUser, Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";

@@ -1,9 +1,9 @@
 /** A site is rebuilt on a server that has no room in TMPDIR, and room for its bundle only once. */
 import { execFileSync } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { Machine } from "../support/machine.ts";
 import { removeScratch } from "../support/remove-scratch.ts";

@@ -3,10 +3,10 @@
  * of the node's or another service's.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { type Headers, pack } from "tar-stream";
 import { whyNotRootless } from "../kernel/rootless.ts";

@@ -13,9 +13,9 @@
  *   stopped once and started once.
  */
 import type { Socket } from "node:dgram";
-import { skip } from "@skein/common/system/skip.testing";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";

@@ -4,7 +4,6 @@
  */
 
 import { execFile, execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -15,6 +14,7 @@ import type { ApiNode } from "@skein/common/api/objects";
 import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";

@@ -1,11 +1,11 @@
 /** One server with the least memory and disk that the manual states looks after itself. */
 import { execFile } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";

@@ -8,7 +8,6 @@
  * writes wait while there is no replica.
  */
 import { execFile, execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes, randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,6 +16,7 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { must } from "@skein/common/assert";
 import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/program-package";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";

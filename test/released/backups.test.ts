@@ -1,10 +1,10 @@
 /** Standbys and off-site backups that a release without sequence numbers and checks has made. */
 import { createHash, randomBytes } from "node:crypto";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import {
   type BuiltRelease,

@@ -8,7 +8,6 @@
  */
 
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
@@ -19,6 +18,7 @@ import {
   readPackageDirectory,
   writePackage,
 } from "@skein/common/system/install/program-package";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { DIGEST_EVERY_ENTRIES } from "@skein/manager/replication/state-audit";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
@@ -140,11 +140,13 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   it("upgrades the last manager", () => upgradeNext("manager"));
   it("works with the newest commands and an old worker", () => expectToWork(COMMAND_VERSION));
   it("upgrades the last worker", () => upgradeNext("worker"));
-  if (hasPeers(release)) itAsRoot("carries packets of adopted networks", () => cluster.expectPackets());
+  if (hasPeers(release))
+    itAsRoot("carries packets of adopted networks", () => cluster.expectPackets());
 
   if (hasVolumes(release)) {
     itAsRoot("keeps the tasks of a split volume, and reports the split", () =>
-      cluster.expectSplit(release));
+      cluster.expectSplit(release),
+    );
   }
 
   it("has every write in the end", async () => {

@@ -1,6 +1,5 @@
 /** The programs of earlier releases, built from the repository's history with today's tools. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import {
   chmodSync,
   existsSync,
@@ -13,6 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { skip } from "@skein/common/system/skip.testing";
 
 const REPOSITORY = fileURLToPath(new URL("../..", import.meta.url));
 

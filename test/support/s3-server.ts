@@ -1,11 +1,11 @@
 /** A real S3 server on loopback: `rclone serve s3`, which rclone has since 1.65. */
 import { spawn, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { until } from "./wait.ts";
 
 export function hasRestic(): boolean {

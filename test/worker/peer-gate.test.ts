@@ -3,9 +3,9 @@ import type { Link, Network } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { encode } from "@skein/common/wire/codec";
 import type { WithdrawalResponse } from "@skein/common/wire/withdrawal-messages";
-import { assignment, NODE } from "@skein/worker/agent/testing";
 import { PeerGate } from "@skein/worker/agent/peer-gate";
 import type { GateDecision, RestartRequest } from "@skein/worker/agent/restart-gate";
+import { assignment, NODE } from "@skein/worker/agent/testing";
 import { expect } from "chai";
 import { SimClock } from "../sim/sim-clock.ts";
 

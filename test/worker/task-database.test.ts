@@ -1,9 +1,9 @@
 /** The agent's task database on the simulated disk. Acknowledged writes survive any crash. */
 import { taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
-import { assignment } from "@skein/worker/agent/testing";
 import { openTaskDatabase, TaskDatabase } from "@skein/worker/agent/task-database";
 import type { TaskDatabaseEntry } from "@skein/worker/agent/task-record";
+import { assignment } from "@skein/worker/agent/testing";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { seededRandom } from "../sim/seeded-random.ts";

@@ -1,16 +1,16 @@
 /** `skein backup --to` on a cluster of real processes, with real restic and a real S3 server. */
 import { execFileSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fieldAt } from "@skein/cli/api/json-path";
 import { offsiteResponseSchema } from "@skein/common/model/offsite";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import * as v from "valibot";
 import { LocalCluster } from "../../support/local-cluster.ts";
-import { needRestic, hasS3Server, type S3Server, startS3Server } from "../../support/s3-server.ts";
+import { hasS3Server, needRestic, type S3Server, startS3Server } from "../../support/s3-server.ts";
 import { IS_LONG } from "../../support/tier.ts";
 import { until } from "../../support/wait.ts";
 

@@ -1,7 +1,7 @@
 /** Follows docs/guides/cdn.md with a real HAProxy, on a cluster of its own. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { killProcess } from "@skein/common/system/process/kill";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { until } from "../../support/wait.ts";
 import { ManualShell } from "../support/manual-shell.ts";

@@ -1,11 +1,11 @@
 /** Runs the example of docs/guides/database.md, and backs up, moves and restores its data. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "@skein/cli/library";
 import type { TestCluster } from "@skein/cli/library/declarations";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { findFreePort } from "../../support/free-port.ts";
 

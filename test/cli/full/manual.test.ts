@@ -1,7 +1,7 @@
 /** Runs the `console` blocks of the guides and the operations pages. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { readdirSync, readFileSync } from "node:fs";
+import { skip } from "@skein/common/system/skip.testing";
 import { selectRows } from "../../support/tier.ts";
 import { ManualShell } from "../support/manual-shell.ts";
 

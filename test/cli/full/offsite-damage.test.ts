@@ -1,10 +1,10 @@
 /** Faults at the destination of a real cluster: `--verify` finds damage, and backups recover. */
 import { execFileSync, spawn } from "node:child_process";
-import { needRoot } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { LocalCluster } from "../../support/local-cluster.ts";
 import { hasRestic, needRestic } from "../../support/s3-server.ts";

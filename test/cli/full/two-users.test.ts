@@ -1,6 +1,7 @@
 /** Two ordinary users of one machine, each with a local cluster that the other cannot see. */
-import { expect } from "chai";
+
 import { needRoot, skip } from "@skein/common/system/skip.testing";
+import { expect } from "chai";
 import { IS_CLOSED } from "../../support/closed-clone.ts";
 import { LocalCluster } from "../../support/local-cluster.ts";
 

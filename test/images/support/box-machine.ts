@@ -1,10 +1,10 @@
 /** A machine of root outside a cluster, with the docker CLI and a busybox image named `box`. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 import { DockerCli } from "../../support/docker-cli.ts";
 import { Machine } from "../../support/machine.ts";
 import { BUSYBOX, needContainerNetworks } from "../busybox.ts";

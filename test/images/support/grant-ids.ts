@@ -1,8 +1,8 @@
 /** Grants `nobody` subordinate ids in a mount namespace, leaving the machine's /etc unchanged. */
 import { spawnSync } from "node:child_process";
-import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { NOBODY } from "../../kernel/rootless.ts";
 import { asUser } from "../../support/machine.ts";
 

@@ -6,9 +6,9 @@ import * as fc from "fast-check";
 import type { EngineEvent } from "../engine/engine.ts";
 import { DeadNodeOutbox } from "./dead-node-outbox.ts";
 import { describeAgent } from "./describe.ts";
-import { assignment } from "./testing.ts";
 import { complete, put, REDIRECT, T1, Talk, WELCOME } from "./harness.testing.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
+import { assignment } from "./testing.ts";
 
 describe("the agent's session", () => {
   it("sends hello, is welcomed, and sends a heartbeat each second", () => {

@@ -6,9 +6,9 @@ import { decodeImageConfig } from "@skein/common/system/image/documents";
 import { expect } from "chai";
 import { getSecretFileOwner } from "../engine/mounts/secrets.ts";
 import { buildContainerEnv } from "../images/container-env.ts";
-import { assignment } from "./testing.ts";
 import { buildRunSpec } from "./run-spec.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
+import { assignment } from "./testing.ts";
 
 const DEFAULTS: TaskDefaults = {
   env: { PATH: "/node/bin", USER: "agent" },

@@ -6,10 +6,10 @@ import type { Assignment, MessageToWorker } from "@skein/common/wire/dispatch-me
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { Agent } from "./agent.ts";
 import { describeAgentEffect } from "./describe.ts";
-import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 import { checkAgentInvariants, createAgentHistory } from "./invariants.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
 import type { TaskRecord } from "./task-record.ts";
+import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 
 /** Always draws the middle value, so backoff delays are predictable and within their range. */
 const MIDDLE: Random = { below: (bound) => Math.floor(bound / 2), id: () => "id" };

@@ -5,9 +5,9 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { TASKS_MAX } from "../limits.ts";
-import { DESCRIPTION } from "./testing.ts";
 import { buildWorkerHello } from "./hello.ts";
 import { StatusOutbox } from "./status-outbox.ts";
+import { DESCRIPTION } from "./testing.ts";
 
 describe("the hello of a full node whose tasks have long errors", () => {
   it("names every task, and each status arrives in a message that a leader reads", () => {

@@ -3,10 +3,10 @@ import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment, NODE } from "./testing.ts";
 import { buildHostPortRoutes, hasHostPorts } from "./host-ports.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask } from "./task.ts";
+import { assignment, NODE } from "./testing.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 8080, mode: "host" } as const;
 

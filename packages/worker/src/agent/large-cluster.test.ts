@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { assignment } from "./testing.ts";
 import { put, REDIRECT, Talk } from "./harness.testing.ts";
+import { assignment } from "./testing.ts";
 
 describe("the agent of a large cluster", () => {
   it("delays its dials in a large cluster, but follows a redirect at once", () => {

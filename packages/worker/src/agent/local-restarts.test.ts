@@ -9,11 +9,11 @@ import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { LEADERLESS_AFTER_START_MS, LEADERLESS_MS } from "../limits.ts";
 import { Agent } from "./agent.ts";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 import { checkAgentInvariants, createAgentHistory } from "./invariants.ts";
 import type { AgentEffect, AgentInput } from "./protocol.ts";
 import { type RestartGate, RestartHost } from "./restart-gate.ts";
 import { type TaskRecord, taskRecordSchema } from "./task-record.ts";
+import { assignment, DESCRIPTION, NODE } from "./testing.ts";
 
 const T1 = taskId("t1");
 const LOST: AdoptedTask = { taskId: T1, state: "exited", exitCode: 137, isLost: true };

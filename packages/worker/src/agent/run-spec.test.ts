@@ -1,9 +1,9 @@
 import type { ProcessSpec } from "@skein/common/model/service";
 import { expect } from "chai";
 import { toLoopbackAddress } from "./address.ts";
-import { type AssignmentOptions, assignment } from "./testing.ts";
 import { buildRunSpec, runsOnHost } from "./run-spec.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
+import { type AssignmentOptions, assignment } from "./testing.ts";
 
 const DEFAULTS = {
   env: { PATH: "/bin", HOME: "/home/a", USER: "a" },

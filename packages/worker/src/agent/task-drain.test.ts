@@ -3,9 +3,9 @@ import { taskId } from "@skein/common/ids";
 import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
-import { assignment } from "./testing.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
+import { assignment } from "./testing.ts";
 
 const T1 = taskId("t1");
 const HEALTH = { test: ["x"], intervalMs: 1000, timeoutMs: 500, retries: 1, startPeriodMs: 0 };

@@ -5,10 +5,10 @@ import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
 import { expect } from "chai";
 import type { TaskFileValue } from "./file-values.ts";
-import { assignment } from "./testing.ts";
 import type { AgentEffect } from "./protocol.ts";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
+import { assignment } from "./testing.ts";
 
 const T1 = taskId("t1");
 const HEALTH = {

@@ -11,8 +11,8 @@ import { expect } from "chai";
 import { VolumeStore } from "../engine/volumes/store.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { ContainerApi } from "./container-api.ts";
-import { NO_STANDALONE_CONTAINERS } from "./testing.ts";
 import { createWorkerApi } from "./server.ts";
+import { NO_STANDALONE_CONTAINERS } from "./testing.ts";
 
 const CONFIG: NodeConfig = {
   schema: 1,

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { existsSync, promises as fs } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BundleCache, type BundleCacheOptions } from "./bundle-cache.ts";
 

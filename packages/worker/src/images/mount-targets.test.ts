@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { resolveMountTargets } from "./mount-targets.ts";
 

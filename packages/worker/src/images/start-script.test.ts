@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { needLinux } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { FILL } from "./start-script.ts";
 

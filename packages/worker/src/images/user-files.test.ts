@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { unpackLayer } from "./unpack-layer.ts";
 import { readPasswdFiles } from "./user-files.ts";

@@ -1,5 +1,4 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -9,6 +8,7 @@ import { readComposeStack } from "@skein/common/compose/stack";
 import { mapAt, type YamlMap } from "@skein/common/compose/tree";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { packDirectory } from "@skein/common/system/bundle/pack";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import fc from "fast-check";
 import { withBuiltImages } from "../builds.ts";

@@ -1,6 +1,5 @@
 /** Packs and unpacks directories on a real file system. */
 import { promises as fs } from "node:fs";
-import { needLinux } from "../skip.testing.ts";
 import os from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -8,6 +7,7 @@ import { expect } from "chai";
 import type { Headers } from "tar-stream";
 import tar from "tar-stream";
 import { removeTree } from "../fs/remove-tree.ts";
+import { needLinux } from "../skip.testing.ts";
 import { listBundleDirectory } from "./list-directory.ts";
 import { digestArchive, packDirectory } from "./pack.ts";
 import { checkBundleArchive, readBundleArchive } from "./read-archive.ts";

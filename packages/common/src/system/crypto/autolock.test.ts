@@ -1,6 +1,5 @@
 /** Tests a node's private files: unencrypted, locked, unlocked, and locked with a new key. */
 import { createHash } from "node:crypto";
-import { needLinux } from "../skip.testing.ts";
 import fs, {
   chmodSync,
   existsSync,
@@ -16,6 +15,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { clusterId, nodeId } from "../../ids.ts";
 import { wallTime } from "../../time.ts";
+import { needLinux } from "../skip.testing.ts";
 import { createRootCa, issueNodeCertificate } from "../tls/certificates.ts";
 import { readNodeIdentity, writeNodeIdentity } from "../tls/identity.ts";
 import {

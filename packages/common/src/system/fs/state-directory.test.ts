@@ -1,8 +1,8 @@
 import { chmodSync, chownSync, mkdtempSync, rmSync, statSync } from "node:fs";
-import { needRoot } from "../skip.testing.ts";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
+import { needRoot } from "../skip.testing.ts";
 import { makeDirectoryPrivate } from "./state-directory.ts";
 
 describe("a state directory that exists", () => {

@@ -1,9 +1,9 @@
 import { spawn } from "node:child_process";
-import { skip } from "../skip.testing.ts";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { Worker } from "node:worker_threads";
 import { expect } from "chai";
+import { skip } from "../skip.testing.ts";
 import { killProcess } from "./kill.ts";
 import {
   listChildPids,

@@ -1,6 +1,6 @@
 import { type AddressInfo, createServer, type Server } from "node:net";
-import { skip } from "../skip.testing.ts";
 import { expect } from "chai";
+import { skip } from "../skip.testing.ts";
 import { findPortListeners, formatSocketOwner } from "./socket-owner.ts";
 
 function listen(host: string): Promise<{ readonly server: Server; readonly port: number }> {

@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { needLinux } from "../skip.testing.ts";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
+import { needLinux } from "../skip.testing.ts";
 import { readProcessStat } from "./process-stat.ts";
 import {
   LONG_ENVIRONMENT_BYTES,

@@ -5,7 +5,13 @@ import { expect } from "chai";
 import { ONE_OFF_KEEP_MS } from "../../leader/orchestrator/one-off.ts";
 import { adaptDirectUpdate, describeHeldChange } from "../held-changes.ts";
 import { describeJob } from "../status/job-summary.ts";
-import { AFTER_MIGRATION, program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
+import {
+  AFTER_MIGRATION,
+  program,
+  type Services,
+  SmallStack,
+  shop,
+} from "./small-stack.testing.ts";
 
 /** A local cluster, which leaves a failed release in place. */
 class Stack extends SmallStack {

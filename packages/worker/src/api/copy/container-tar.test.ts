@@ -1,10 +1,10 @@
 import fs from "node:fs";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type Pack, tar } from "@skein/common/system/fs/tar";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { ContainerFiles } from "../../engine/container/container-files.ts";
 import { extractContainerFiles, packContainerFiles } from "./container-tar.ts";

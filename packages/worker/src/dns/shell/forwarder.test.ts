@@ -1,9 +1,9 @@
 import { createSocket } from "node:dgram";
-import { skip } from "@skein/common/system/skip.testing";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { systemRandom } from "@skein/common/system/system-random";
 import { expect } from "chai";
 import { DnsForwarder, readSystemDnsUpstreams } from "./forwarder.ts";

@@ -1,9 +1,9 @@
 /** The mount script on a machine where other programs make and remove directories meanwhile. */
 import { spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { buildMountScript, type MountPlan } from "./mount-plan.ts";
 

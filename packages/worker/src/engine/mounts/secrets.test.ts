@@ -1,9 +1,9 @@
 /** Tests of the node's secret directories, whose parent is world-writable. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { buildMountScript, type PlannedMount } from "./mount-plan.ts";
 import { SecretFiles } from "./secrets.ts";

@@ -2,8 +2,8 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "chai";
-import { assignment } from "../../agent/testing.ts";
 import { buildRunSpec } from "../../agent/run-spec.ts";
+import { assignment } from "../../agent/testing.ts";
 import { VolumeStore } from "../volumes/store.ts";
 import { planTaskMounts } from "./task-mounts.ts";
 

@@ -1,9 +1,9 @@
 import fs from "node:fs";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { ANONYMOUS_COPIES_MAX, ANONYMOUS_RETENTION_MS } from "../../limits.ts";
 import { locateAnonymousVolume } from "../mounts/anonymous-volumes.ts";

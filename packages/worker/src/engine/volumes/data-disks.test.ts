@@ -1,8 +1,8 @@
 import { execFileSync, execSync, spawnSync } from "node:child_process";
-import { skip } from "@skein/common/system/skip.testing";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import type { TaskMount } from "../engine.ts";
 import { VolumeStore } from "./store.ts";

@@ -1,5 +1,4 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import {
   mkdirSync,
   mkdtempSync,
@@ -16,6 +15,7 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { must } from "@skein/common/assert";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
+import { needLinux, needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { VolumeStore } from "./store.ts";
 

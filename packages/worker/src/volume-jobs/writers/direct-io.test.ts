@@ -1,7 +1,7 @@
 import { constants, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { needLinux } from "@skein/common/system/skip.testing";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { listUnsettledFiles } from "./direct-io.ts";
 
