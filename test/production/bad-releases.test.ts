@@ -11,7 +11,13 @@ import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BAD_RELEASES, FAULTY_APP, getLoad, type Release } from "../support/bad-releases.ts";
-import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  hasRelease,
+  needRelease,
+  RELEASES,
+} from "../support/last-release.ts";
 import { pause } from "../support/wait.ts";
 import * as materials from "./materials.ts";
 import { ALL, DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
@@ -102,7 +108,7 @@ describe("a release in production", function () {
   });
 
   it("follows an upgrade of Skein that restarts no task and costs no request", async function () {
-    if (old === undefined) this.skip();
+    needRelease(this, LAST_RELEASE);
     const before = await listProcesses();
     expect(before).to.have.length(5);
 
