@@ -164,7 +164,8 @@ describe("bundles on disk", () => {
       header.entry({ name: "a", type: "pax-header" }).end();
       header.finalize();
       const block = (await readBytes(header)).subarray(0, 512);
-      block.write("77777777777\0", 124);
+      // 4 MiB. tar-stream itself refuses a larger size.
+      block.write("00020000000\0", 124);
       block.fill(" ", 148, 156);
       const sum = block.reduce((total, byte) => total + byte, 0);
       block.write(`${sum.toString(8).padStart(6, "0")}\0 `, 148);
@@ -176,8 +177,8 @@ describe("bundles on disk", () => {
         })(),
       );
       const read = await readBundleArchive(endless, () => Promise.resolve());
-      expect(read.ok ? "" : read.error).to.match(/header is too long|Header exceeds max size/);
-      expect(sent).to.be.lessThan(100);
+      expect(read.ok ? "" : read.error).to.include("header is too long");
+      expect(sent).to.be.lessThan(64);
     });
 
     it("that skein did not pack, because its digest cannot be verified", async () => {
