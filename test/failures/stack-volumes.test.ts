@@ -59,12 +59,12 @@ describe("stack rm --volumes", function stackVolumes() {
   it("keeps a volume that was restored from one of the stack's", async () => {
     await deploy("e", { data: {}, logs: { name: "journal" } });
     await skein(`volume backup --live e_data ${getPath("e.tgz")}`);
-    await skein(`volume restore --node worker-1 staging_data ${getPath("e.tgz")}`);
+    await skein(`volume restore --node worker-1 e_copy ${getPath("e.tgz")}`);
     await skein("stack rm e");
 
-    expect(await skein("stack rm -v -y e")).to.match(/Keeping staging_data .* restored/);
+    expect(await skein("stack rm -v -y e")).to.match(/Keeping e_copy .* restored from e_data/);
     await eventually(20_000, "one copy is left", () => expect(countFiles("e.rows")).to.equal(1));
-    await skein("volume rm --force staging_data");
+    await skein("volume rm --force e_copy");
   });
 
   it("deletes a removed stack's moved volumes and their standby", async () => {

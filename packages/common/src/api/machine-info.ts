@@ -63,6 +63,8 @@ const bytes = v.optional(v.number());
 const volumeSchema = v.object({
   /** The stack that created it, or empty. Nodes of earlier releases leave it out. */
   stack: v.optional(v.string()),
+  /** Its first name. Absent if an earlier release created it. */
+  createdAs: v.optional(v.string()),
   name: v.string(),
   createdAt: v.number(),
   bytes,

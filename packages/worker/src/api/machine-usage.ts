@@ -75,14 +75,14 @@ async function measureTasks(deps: ContainerDeps): Promise<Part<"taskSizes">> {
 async function measureVolumes(deps: ContainerDeps): Promise<Part<"volumes">> {
   const measure = createMeasurer(deps);
   const volumes = [];
-  for (const { name, path, createdAt, options, labels } of await deps.volumes.list()) {
+  for (const { name, path, createdAt, createdAs, options, labels } of await deps.volumes.list()) {
     const users = listVolumeHolders(deps, name).map((container) =>
       isStandalone(container) ? containerName(container) : container.serviceName,
     );
     // The files of a volume with options are elsewhere, for example on an NFS server.
     const bytes = options === undefined ? await measure(path) : undefined;
     const stack = labels[STACK_LABEL] ?? "";
-    volumes.push({ name, createdAt, bytes, stack, usedBy: [...new Set(users)] });
+    volumes.push({ name, createdAt, createdAs, bytes, stack, usedBy: [...new Set(users)] });
   }
   return volumes;
 }

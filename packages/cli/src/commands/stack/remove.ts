@@ -21,6 +21,7 @@ import {
   unwrapResponse,
 } from "../shared/requests.ts";
 import { CommandError, orFail, print, printJson, printNotice } from "../shared/target.ts";
+import { explainKept, hasStackPrefix } from "./kept-volumes.ts";
 import { printChanges } from "./report.ts";
 
 /** A volume whose task takes longer to stop is reported as in use. */
@@ -80,17 +81,6 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     .flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [])
     .filter((mount) => textAt(mount, "VolumeOptions", "Labels", STACK_LABEL) !== stack)
     .map((mount) => textAt(mount, "Source"));
-  // A restored volume has the label of its source, so a deletion needs both a name and the label.
-  const seemsOwn = ({ volume, slots, services: users }: ListedCopy): boolean =>
-    [volume, ...slots, ...users].some((name) => name.startsWith(`${stack}_`));
-  const explainKept = (copy: ListedCopy, label = stack): string | undefined => {
-    if (external.includes(copy.volume)) return "it is external";
-    if (copy.copyState === "retired") return "it is a retired copy (see skein volume ls)";
-    const other = copy.services.find((service) => !own.includes(service));
-    if (other !== undefined) return `service ${other} names it`;
-    if (label !== stack) return `it comes from stack ${label}`;
-    return seemsOwn(copy) ? undefined : "it may have been restored for another use";
-  };
 
   const machines = orFail(await listMachines(api, "volumes"), what);
   const found: StackVolumes = { copies: [], errors: [] };
@@ -99,10 +89,11 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     const info = machines.find(({ id }) => id === nodeId)?.info;
     const onDisk = info?.ok ? info.value.volumes?.find(({ name }) => name === volume) : undefined;
     const isLost = info === undefined || copyState === "missing" || (info.ok && !onDisk);
-    const isRelated = onDisk?.stack === stack || (onDisk?.stack !== "" && seemsOwn(copy));
+    const hasPrefix = hasStackPrefix(stack, [volume, ...copy.slots, ...copy.services]);
+    const isRelated = onDisk?.stack === stack || (onDisk?.stack !== "" && hasPrefix);
     if (isLost || !isRelated) continue;
 
-    const reason = explainKept(copy, onDisk?.stack);
+    const reason = explainKept({ name: stack, services: own, external }, copy, onDisk);
     const fault = info.ok ? "it runs an earlier release" : info.error;
     if (reason !== undefined) printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
     else if (onDisk?.stack === stack) found.copies.push(copy);

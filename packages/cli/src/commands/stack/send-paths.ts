@@ -334,7 +334,8 @@ async function fillVolume(
   try {
     progress.update(`Sending ${key} to ${node}`);
     const path = await prepareVolumeUpload(op, copy, false);
-    const content = () => packVolumePaths(parts, { [STACK_LABEL]: stack });
+    const labels = { [STACK_LABEL]: stack };
+    const content = () => packVolumePaths(parts, { createdAs: volume, labels });
     const sent = await api.upload(path, { type: "application/x-tar", content });
     if (!sent.ok && sent.error.status !== 0) throw toTransferError(op, sent.error);
     if (!sent.ok) throw new CommandError(`Cannot ${op.what}: ${sent.error.message}`);

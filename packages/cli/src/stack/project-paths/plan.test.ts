@@ -440,7 +440,8 @@ describe("paths beside a Compose file", () => {
     fs.writeFileSync(Buffer.from(join(root, "data", latin), "latin1"), "latin");
     fs.symlinkSync("/run/db.sock", join(root, "data/link"));
     const { plan } = await deploy({ a: ["./data:/data"], b: ["./data/new/sub:/sub"] });
-    const input = await buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
+    const volume = { createdAs: "data", labels: {} };
+    const input = await buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], volume));
     execFileSync("tar", ["-C", root, "-xpf", "-"], { input });
     const at = (path: string): string => join(root, "_data", path);
     expect(fs.statSync(at("")).mode & 0o777).to.equal(0o700);
@@ -451,7 +452,7 @@ describe("paths beside a Compose file", () => {
     expect(fs.statSync(at("new/sub")).isDirectory()).to.equal(true);
     for (const text of ["longer text", "t"]) {
       write({ [`data/${long}`]: text });
-      const packed = buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], {}));
+      const packed = buffer(packVolumePaths(plan.fills.get(volumeOf("./data")) ?? [], volume));
       expect(await refusal(packed)).to.include("changed while it was read");
     }
   });

@@ -15,7 +15,7 @@ interface ArchiveEntry {
 /** Keeps owners, modes and times. The stream fails if a file's size has changed since the scan. */
 export function packVolumePaths(
   parts: readonly PlannedPath[],
-  labels: Readonly<Record<string, string>>,
+  volume: { readonly createdAs: string; readonly labels: Readonly<Record<string, string>> },
 ): AsyncIterable<Uint8Array> {
   const createdAt = Date.now();
   return createTarStream(async (pack) => {
@@ -27,7 +27,7 @@ export function packVolumePaths(
       else await addTarEntry(pack, header, size === 0 ? [] : readWhole(source, size));
     }
     // It comes last, because a node takes an archive that has it for complete.
-    pack.entry({ name: "volume.json", mode: 0o600 }, JSON.stringify({ createdAt, labels }));
+    pack.entry({ name: "volume.json", mode: 0o600 }, JSON.stringify({ createdAt, ...volume }));
   });
 }
 

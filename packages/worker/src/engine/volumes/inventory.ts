@@ -2,7 +2,7 @@
  * What the cluster knows of this node's volumes comes from these files:
  *
  *   volumes/<name>/_data         what tasks see
- *   volumes/<name>/volume.json   when it was made, its labels and its options
+ *   volumes/<name>/volume.json   when and under which name it was made, its labels and its options
  *   volumes/<name>/identity      a random id of this copy. Archives leave it out
  *   volumes/<name>/sequence      grows with each snapshot. Archives leave it out too
  *   volumes/.removed/<name>      the user removed or replaced it, and the leader may not know yet
@@ -28,6 +28,8 @@ export const ANONYMOUS_VOLUME_LABEL = "com.docker.volume.anonymous";
 
 export const volumeFileSchema = v.object({
   createdAt: count,
+  /** Differs from its name if it was restored under another one. Absent before 0.15.0. */
+  createdAs: v.exactOptional(v.string()),
   labels: stringMap,
   options: v.exactOptional(stringMap),
 });

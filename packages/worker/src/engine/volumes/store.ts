@@ -140,7 +140,7 @@ export class VolumeStore {
     // Override the umask: a container may have more than one user.
     await fs.chmod(path, 0o755);
     if (owner !== undefined) await chownVolume(path, owner);
-    const file = { createdAt: this.#wall(), labels, ...(options && { options }) };
+    const file = { createdAt: this.#wall(), createdAs: name, labels, ...(options && { options }) };
     // Written last and by rename, because the volume exists once this file does.
     const unique = join(directory, `.${process.hrtime.bigint()}`);
     await fs.writeFile(unique, JSON.stringify(file), { mode: 0o600, flush: true });
