@@ -60,6 +60,32 @@ describe("the owner of a volume (needs root)", () => {
   });
 });
 
+describe("the size of a volume", () => {
+  const { PATH } = process.env;
+  let root = "";
+  before(() => {
+    root = mkdtempSync(join(tmpdir(), "skein-volumes-"));
+    process.env["PATH"] = `${root}:${PATH}`;
+  });
+  after(() => {
+    process.env["PATH"] = PATH;
+    rmSync(root, { recursive: true, force: true });
+  });
+
+  function measure(...errors: string[]): Promise<number> {
+    const lines = errors.map((error) => `echo "du: cannot access 'a': ${error}" >&2`);
+    const script = ["#!/bin/sh", ...lines, "echo 8 .", "exit 1"].join("\n");
+    writeFileSync(join(root, "du"), script, { mode: 0o755 });
+    return new VolumeStore(root, () => 0).size(root);
+  }
+
+  it("is known if files were deleted meanwhile, but not if some are unreadable", async () => {
+    const deleted = "No such file or directory";
+    expect(await measure(deleted, deleted)).to.equal(8192);
+    expect(await measure(deleted, "Permission denied")).to.equal(-1);
+  });
+});
+
 describe("replacing a volume (needs GNU tar)", () => {
   before(function () {
     needLinux(this);

@@ -189,10 +189,13 @@ export class VolumeStore {
     return new Promise((resolve) => {
       execFile(
         ...wrapInUserNamespace("du", ["-sk", path]),
-        { timeout: HOST_TOOL_TIMEOUT_MS },
-        (error, out) => {
+        { timeout: HOST_TOOL_TIMEOUT_MS, env: { ...process.env, LC_ALL: "C" } },
+        (error, out, messages) => {
+          // du exits with 1 if a file is deleted while it reads, but its total is right.
+          const isComplete =
+            error === null || /^(.*: No such file or directory\n)+$/.test(messages);
           const kilobytes = Number.parseInt(out, 10);
-          resolve(error === null && kilobytes >= 0 ? kilobytes * 1024 : -1);
+          resolve(isComplete && kilobytes >= 0 ? kilobytes * 1024 : -1);
         },
       );
     });
