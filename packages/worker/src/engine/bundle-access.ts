@@ -39,6 +39,11 @@ export async function grantBundleAccess(path: string, users: readonly FileOwner[
   await grant;
 }
 
+/** True if a grant had to open the bundle to all. */
+export async function isBundleOpen(path: string): Promise<boolean> {
+  return process.getuid?.() === 0 && ((await fs.stat(path)).mode & 0o777) === OPEN_BUNDLE_MODE;
+}
+
 /** Root needs no entry. Its group gets one, for a program that switches users by itself. */
 function toAclEntry({ uid, gid }: FileOwner): readonly string[] {
   if (process.getuid?.() !== 0) return [];

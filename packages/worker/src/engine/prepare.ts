@@ -2,13 +2,14 @@
 
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
+import type { Log } from "@skein/common/io/log";
 import { fail, ok, type Result } from "@skein/common/result";
 import {
   canUserAccess,
   FILE_MODE_EXECUTE,
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
-import { grantBundleAccess } from "./bundle-access.ts";
+import { grantBundleAccess, isBundleOpen } from "./bundle-access.ts";
 import { createBundleCopy } from "./bundle-copy.ts";
 import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
 import type { Cgroups } from "./limits/cgroup.ts";
@@ -66,6 +67,7 @@ export interface PrepareTaskDeps {
 export async function prepareTask(
   deps: PrepareTaskDeps,
   spec: RunSpec,
+  log: Log,
 ): Promise<Result<PreparedTask, string | Rejection>> {
   const unsupported = deps.cgroups.checkSpec(spec) ?? deps.namespaces.checkSpec(spec);
   if (unsupported !== undefined) return fail(unsupported);
@@ -92,6 +94,10 @@ export async function prepareTask(
   const covered = onHost === undefined ? [...deps.hidden(), ...targets] : [];
   if (spec.bundle && spec.directory && user) {
     await grantBundleAccess(spec.directory, [user.value]);
+    if (await isBundleOpen(spec.directory)) {
+      const remedy = "install GNU tar, and enable ACLs on the bundle's file system";
+      log.write("warn", "bundle is readable by all users", { path: spec.directory, remedy });
+    }
     covered.push(spec.directory);
   }
   const check = { spec, ...credentials, program: onHost?.value.program, covered };

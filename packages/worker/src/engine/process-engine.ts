@@ -164,7 +164,7 @@ export class ProcessEngine implements TaskEngine {
           const createDirectory = () => createTaskDirectory(this.#deps, spec);
           const resolved = await this.#deps.resolveMounts?.(spec, createDirectory);
           warnings.push(...(resolved?.warnings ?? []));
-          return prepareTask(this.#deps, resolved?.spec ?? spec);
+          return prepareTask(this.#deps, resolved?.spec ?? spec, this.#log);
         });
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
         if (dropped.aborted) return;
