@@ -81,7 +81,9 @@ describe("updates on a nearly full disk", function () {
     const before = await listTasks();
     const { code, out, err } = await update();
     expect(code, out + err).to.equal(1);
-    expect(out + err).to.match(NO_ROOM);
+    expect(out + err)
+      .to.match(NO_ROOM)
+      .and.not.contain("or its settings");
     expect(await listTasks()).to.have.members(before);
   }
 

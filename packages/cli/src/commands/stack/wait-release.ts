@@ -49,7 +49,8 @@ export async function waitForRelease(wait: ReleaseWait): Promise<void> {
   // If this command changed nothing, a rollback would undo an earlier one.
   const undone = Changes.some(({ Action }) => Action !== "keep") ? target : undefined;
   const lines = describeStoppedRelease(stack, undone, name, services.ok ? services.value : []);
-  throw reportFailure(wait, { name, output, reason: seen.reason, lines }, seen);
+  const hasFailedTask = seen.failed.cause?.task !== undefined;
+  throw reportFailure(wait, { name, output, reason: seen.reason, hasFailedTask, lines }, seen);
 }
 
 function toFailure(error: unknown): CommandError {
@@ -91,29 +92,33 @@ async function failAfterReturn(
     ...describeReturn(stack, target, failure),
     ...(stuck ? [`The return has not completed. ${stuck.message.split("\n")[0]}`] : []),
   ];
-  throw reportFailure(wait, { name, output, reason, lines }, seen);
+  const hasFailedTask = taskId !== undefined;
+  throw reportFailure(wait, { name, output, reason, hasFailedTask, lines }, seen);
 }
 
 interface Report {
   readonly name: string;
   readonly output: readonly string[];
   readonly reason: string;
+  readonly hasFailedTask: boolean;
   /** What became of the stack. */
   readonly lines: readonly string[];
 }
 
 function reportFailure(
   { stack, file, paths }: ReleaseWait,
-  { name, output, reason, lines }: Report,
+  { name, output, reason, hasFailedTask, lines }: Report,
   seen: ConvergeError | undefined,
 ): CommandError {
   for (const line of output) printNotice(`  ${line}`);
   const key = name.slice(stack.length + 1);
+  // A release can also fail before it has a task, for example on a full disk.
+  const subject = hasFailedTask ? `${key} or its settings` : "the cause, on the node or";
   const text = [
     output.length === 0 ? reason : `${reason}; its last output is above`,
     ...lines,
     seen?.failed.name === name && suggestFix(seen.failed).inFile,
-    `Fix ${key} or its settings in ${file}, and run skein stack deploy again.`,
+    `Fix ${subject} in ${file}, and run skein stack deploy again.`,
   ].filter(Boolean);
   return new CommandError(`${text.join("\n")}${adviseOnReadOnlyPaths(paths, key, output)}`);
 }
