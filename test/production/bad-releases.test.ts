@@ -127,8 +127,7 @@ describe("a release in production", function () {
       const { output, lost } = await withVisitors(() => deploy(2, release), release);
       expect(output, output).to.match(/exit 1\n$/);
       expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(release).lostMax);
-      // While a failed task waits for its open requests, its slot's name still leads to it.
-      await poll("version 1", () => expectVersion(1).then(() => true));
+      await expectVersion(1);
     });
   }
 

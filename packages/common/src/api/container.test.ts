@@ -252,6 +252,13 @@ describe("find-container", () => {
     expect(found("web.2")).to.equal("bbb");
   });
 
+  it("takes a slot's draining task only if no other runs", () => {
+    const draining = container("new", { createdAt: NOW, isStopping: true });
+    const [running, exited] = [container("old"), container("old", { status: ended(0) })];
+    expect(findContainer([draining, running], "web.1")).to.include({ value: running });
+    expect(findContainer([draining, exited], "web.1")).to.include({ value: draining });
+  });
+
   it("rejects an unknown or ambiguous reference", () => {
     expect(found("nosuch")).to.equal("404 No such container: nosuch");
     expect(found("")).to.match(/^404/);

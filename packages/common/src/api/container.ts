@@ -28,6 +28,8 @@ export interface ContainerInfo {
   readonly user?: string;
   readonly ports: readonly PortSpec[];
   readonly status: TaskStatus;
+  /** The cluster has told the task to stop. It may still be draining. */
+  readonly isStopping?: boolean;
   /** Wall milliseconds. */
   readonly createdAt: number;
   readonly startedAt?: number;

@@ -1,6 +1,6 @@
 /**
  * Finds a container by its full id, its full name ("web.1.<task id>"), its slot ("web.1", which
- * prefers the newest running task) or an id prefix.
+ * prefers the newest task that keeps running) or an id prefix.
  */
 import type { TaskId } from "../ids.ts";
 import { taskName } from "../model/task.ts";
@@ -32,7 +32,7 @@ export function findContainer<Row extends ContainerInfo>(
       if (taskName(row) === name) inSlot.push(row);
     }
   }
-  const slot = newest(inSlot);
+  const slot = selectSlotTask(inSlot);
   if (slot !== undefined) return ok(slot);
   const [first, second] = found;
   if (first === undefined) return noSuchContainer(reference);
@@ -61,8 +61,11 @@ export function findByExecId<Row extends ContainerInfo>(
   return undefined;
 }
 
-/** The slot's running task, or else its newest task. */
-function newest<Row extends ContainerInfo>(rows: readonly Row[]): Row | undefined {
-  const rank = (row: Row): number => (containerState(row.status) === "running" ? 1 : 0);
+/** After a rollback, the newest running task is the one that drains. */
+function selectSlotTask<Row extends ContainerInfo>(rows: readonly Row[]): Row | undefined {
+  const rank = (row: Row): number => {
+    if (containerState(row.status) !== "running") return 0;
+    return row.isStopping ? 1 : 2;
+  };
   return rows.toSorted((a, b) => rank(b) - rank(a) || b.createdAt - a.createdAt)[0];
 }

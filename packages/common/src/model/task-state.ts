@@ -29,6 +29,10 @@ export const DESIRED_STATES = ["ready", "running", "shutdown", "remove"] as cons
 export type DesiredState = (typeof DESIRED_STATES)[number];
 export const desiredStateSchema = v.picklist(DESIRED_STATES);
 
+export function isActiveState(desired: DesiredState): boolean {
+  return desired === "ready" || desired === "running";
+}
+
 export type TransitionOwner = "orchestrator" | "allocator" | "scheduler" | "agent" | "leader";
 
 export interface TaskTransition {

@@ -12,6 +12,7 @@ import {
   validateFilterValues,
 } from "@skein/common/api/filters";
 import { type Task, taskName } from "@skein/common/model/task";
+import { isActiveState } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
 import type { ClusterView } from "../store/view.ts";
 import { desiredStateToEngine } from "./engine/task.ts";
@@ -118,6 +119,7 @@ export function taskToContainer(task: Task): ContainerInfo | undefined {
   return {
     taskId: task.id,
     ...shared,
+    isStopping: !isActiveState(task.desired),
     ...(address === undefined ? {} : { address }),
     ...(pinnedTo === undefined ? {} : { pinnedTo }),
   };

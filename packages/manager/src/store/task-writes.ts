@@ -15,7 +15,12 @@
 import { FEATURES } from "@skein/common/model/features";
 import { slotKey, type Task, type TaskStatus } from "@skein/common/model/task";
 import type { DesiredState, TransitionOwner } from "@skein/common/model/task-state";
-import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model/task-state";
+import {
+  DESIRED_STATES,
+  isActiveState,
+  isTerminal,
+  transitionOwner,
+} from "@skein/common/model/task-state";
 import type { StoreDraft } from "./draft.ts";
 
 /** True if the task is desired ready or running and has not ended. */
@@ -101,10 +106,6 @@ function writeTask(draft: StoreDraft, task: Task): void {
   const isLast = task.desired === "remove" && isTerminal(task.status.state);
   if (isLast && draft.services.get(task.serviceId)?.removed === true) deleteTask(draft, task);
   else draft.tasks.put(task);
-}
-
-function isActiveState(desired: DesiredState): boolean {
-  return desired === "ready" || desired === "running";
 }
 
 function rank(desired: DesiredState): number {

@@ -7,6 +7,7 @@ import { containerId, containerState } from "@skein/common/api/container";
 import { findContainer, noSuchContainer } from "@skein/common/api/find-container";
 import type { TaskId } from "@skein/common/ids";
 import { isContainerImage } from "@skein/common/image/reference";
+import { isActiveState } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
 import { ApiException, orThrow } from "@skein/common/system/http/reply";
 import { decodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
@@ -104,6 +105,7 @@ function toContainer(deps: ContainerDeps, task: ContainerTask): LocalContainer |
     nodeId,
     spec,
     status,
+    isStopping: !isActiveState(assignment.desired),
     createdAt,
     ports: decodeAssignedPorts(assignment),
     ...(standalone && { standalone }),
