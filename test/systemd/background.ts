@@ -7,7 +7,6 @@ const HOG = `skein service create --detach --name hog --mount source=big,target=
   --label "skein.snapshot.schedule=0 0 29 2 *" host sh -c "yes | head -c 100M >/data/big
     while :; do [ -e /data/busy ] || sleep 1; done" hog-task`;
 const FIND_TASK = "pgrep -of '^[^ ]*sh -c yes.* hog-tas[k]$'";
-const FIND_VOLUME = "find /var/lib/skein /home/ada -path '*/volumes/big/_data/big' -size 100M";
 const FIND_COPY = "pgrep -f '^[^ ]*node .*volume-cop[y].*capture'";
 const FIND_TAR = "pgrep -x tar";
 
@@ -19,7 +18,7 @@ export function testBackgroundWork(
   run: (script: string) => Promise<string>,
   systemctl: string,
 ): void {
-  let [task, busy] = ["", ""];
+  let task = "";
 
   /** Stops the work, so that it can neither finish nor notice by itself that its node is gone. */
   async function catchWork(command: string, find: string): Promise<string> {
@@ -38,8 +37,11 @@ export function testBackgroundWork(
 
   it("gives a snapshot's copy a quarter of a task's CPU, and ends it with the node", async () => {
     await run(HOG);
-    busy = (await guest.eventually(`${FIND_VOLUME} | grep .`)).replace(/big$/, "busy");
     task = await guest.eventually(FIND_TASK);
+    // An earlier node of the guest may have left a volume of the same name.
+    const volume = `/proc/${task}/root/data`;
+    const busy = `${volume}/busy`;
+    await guest.eventually(`find ${volume}/big -size 100M | grep .`);
     const copy = await catchWork("skein volume snapshot big", FIND_COPY);
     const usage = `cat ${groupOf(copy)}/cpu.stat ${groupOf(task)}/cpu.stat | grep usage_usec`;
     const shown = await guest.run(`touch ${busy}; sleep 1.5; kill -CONT ${copy}
