@@ -198,7 +198,7 @@ describe("daily work on one server", function () {
     expect(before.images).to.be.above(10_000_000);
     await laptop(caches);
     const shown = await laptop(`echo y | script -qec '${volumes}' /dev/null`);
-    expect(shown).to.match(/deletes staging_data on server-1[^]*Deleted: staging_data\s*$/);
+    expect(shown, shown).to.match(/deletes staging_data on server-1[^]*Deleted: staging_data\r?$/m);
     const after = await measure();
     expect(after.build).to.be.below(before.build);
     expect(after.volumes).to.be.below(before.volumes);
