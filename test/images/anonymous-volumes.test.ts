@@ -279,9 +279,11 @@ describe("a server with a task of an older release", function () {
     await server.kill();
     await server.start();
 
-    await run("service update --force db");
+    // The node then takes longer to leave than the next command waits for a socket.
+    await run("service update --force --stop-signal SIGCONT --stop-grace-period 6s db");
     await run("exec db.1 sh -c", "echo 43 >/data/row");
     // An adopted manager cannot ask its worker to leave.
+    expect(await server.skein("swarm", "leave", "--force")).to.include({ code: 1 });
     await server.stopWorker();
     await server.start();
     await run("swarm leave --force");

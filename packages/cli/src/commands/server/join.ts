@@ -12,6 +12,7 @@ import { parseJoinToken } from "@skein/common/trust/join-token";
 import { ApiClient } from "../../api/client.ts";
 import { CLUSTER_READY_TIMEOUT_MS } from "../../limits.ts";
 import { readPortMap } from "../../local/advertise.ts";
+import { leaveSwarm } from "../../server/leave.ts";
 import { MACHINE_POLL_MS } from "../../server/limits.ts";
 import { fetchMachineReport } from "../../server/machines.ts";
 import { findInstallation } from "../../server/paths.ts";
@@ -195,8 +196,7 @@ async function leaveCluster(flags: LeaveFlags): Promise<void> {
   if (member !== undefined) {
     // Only the node can stop its tasks, which may have outlived it.
     await startInstalledNode(installation, settings);
-    const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
-    const left = await api.call({ method: "POST", path: "/swarm/leave", query });
+    const left = await leaveSwarm(api, flags.force === true);
     if (!left.ok && left.error.code === "manager-leaves") {
       const remedy = (await hasLeader(api))
         ? `First run: skein node demote ${member.name}`
@@ -208,7 +208,6 @@ async function leaveCluster(flags: LeaveFlags): Promise<void> {
     }
     unwrapResponse(left, LEAVE);
   }
-  // A manager responds before it has left. This request waits for that.
   const running = await api.call({ method: "GET", path: "/containers/json", once: true });
   const hasContainers = running.ok && Array.isArray(running.value) && running.value.length > 0;
   if (!hasContainers) await stopSupervisor(installation);

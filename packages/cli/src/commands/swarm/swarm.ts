@@ -5,10 +5,17 @@ import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { shellQuote } from "../../output/text.ts";
+import { leaveSwarm } from "../../server/leave.ts";
 import { forceNewRemoteCluster } from "../diagnose/doctor-remote.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
-import { callApi, callRoute, connectAnyNode, connectApi } from "../shared/requests.ts";
+import {
+  callApi,
+  callRoute,
+  connectAnyNode,
+  connectApi,
+  unwrapResponse,
+} from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -87,8 +94,7 @@ export function addSwarmCommands(program: SkeinCommand): void {
     .examples("skein swarm leave")
     .run(async (flags: LeaveFlags) => {
       const api = await connectAnyNode(flags, "leave the swarm");
-      const query: Record<string, string> = flags.force === true ? { force: "1" } : {};
-      await callApi(api, { method: "POST", path: "/swarm/leave", query }, "leave the swarm");
+      unwrapResponse(await leaveSwarm(api, flags.force === true), "leave the swarm");
       print("Node left the swarm.");
     });
   addSettings(swarm);
