@@ -48,6 +48,7 @@ export type MountResolver = (
 ) => Promise<{ readonly spec: RunSpec; readonly warnings: readonly string[] }>;
 
 export interface PrepareTaskDeps {
+  readonly log: Log;
   readonly cgroups: Cgroups;
   readonly namespaces: TaskNamespaces;
   readonly files: TaskFiles;
@@ -67,7 +68,6 @@ export interface PrepareTaskDeps {
 export async function prepareTask(
   deps: PrepareTaskDeps,
   spec: RunSpec,
-  log: Log,
 ): Promise<Result<PreparedTask, string | Rejection>> {
   const unsupported = deps.cgroups.checkSpec(spec) ?? deps.namespaces.checkSpec(spec);
   if (unsupported !== undefined) return fail(unsupported);
@@ -93,11 +93,7 @@ export async function prepareTask(
   const targets = (spec.mounts ?? []).map(({ target }) => target);
   const covered = onHost === undefined ? [...deps.hidden(), ...targets] : [];
   if (spec.bundle && spec.directory && user) {
-    await grantBundleAccess(spec.directory, [user.value]);
-    if (await isBundleOpen(spec.directory)) {
-      const remedy = "install GNU tar, and enable ACLs on the bundle's file system";
-      log.write("warn", "bundle is readable by all users", { path: spec.directory, remedy });
-    }
+    await admitToBundle(deps, spec.directory, user.value);
     covered.push(spec.directory);
   }
   const check = { spec, ...credentials, program: onHost?.value.program, covered };
@@ -131,6 +127,18 @@ export async function prepareTask(
   if (!created.ok) return created;
   const program = { program: created.value.program, directory: copy ?? directory };
   return finish({ ...prepared, program, namespaces: created.value });
+}
+
+async function admitToBundle(
+  { log }: PrepareTaskDeps,
+  path: string,
+  user: FileOwner,
+): Promise<void> {
+  await grantBundleAccess(path, [user]);
+  if (!(await isBundleOpen(path))) return;
+
+  const remedy = "install GNU tar, and enable ACLs on the bundle's file system";
+  log.write("warn", "bundle is readable by all users", { path, remedy });
 }
 
 /**

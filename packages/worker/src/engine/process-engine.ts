@@ -74,7 +74,6 @@ export interface ProcessEngineOptions extends Omit<PrepareTaskDeps, "files"> {
   /** Absolute: the tasks' directories live here. */
   readonly directory: string;
   readonly clock: Clock;
-  readonly log: Log;
   /** The program of `spawner-main.ts`. */
   readonly spawner: URL;
   /** Without it, a stalled spawner is only logged. */
@@ -164,7 +163,7 @@ export class ProcessEngine implements TaskEngine {
           const createDirectory = () => createTaskDirectory(this.#deps, spec);
           const resolved = await this.#deps.resolveMounts?.(spec, createDirectory);
           warnings.push(...(resolved?.warnings ?? []));
-          return prepareTask(this.#deps, resolved?.spec ?? spec, this.#log);
+          return prepareTask(this.#deps, resolved?.spec ?? spec);
         });
         if (prepared.ok) this.#processes.set(taskId, prepared.value);
         if (dropped.aborted) return;
