@@ -7,6 +7,8 @@ import { countReplicas } from "./probes.ts";
 const REPLICAS = 3;
 /** Several times what the detection of a silent node, or a replacement, takes. */
 const AGREEMENT_MS = 30_000;
+/** Failing requests are reported until a round of 30 s succeeds. The current round may not. */
+const REQUESTS_RECOVERY_MS = 60_000;
 /** A replica that has acknowledged no request for so long gets none. */
 const RECENT_MS = 3000;
 
@@ -23,6 +25,7 @@ export class StatusChecks {
   async expectCluster(reachable: readonly number[]): Promise<void> {
     const servers = reachable.map((at) => this.#site.server(at));
     const names = servers.map(({ name }) => name);
+    const isWhole = reachable.length === ALL.length;
     const what = `status agrees with the clients of ${names.join(", ")}`;
     await this.#expect(reachable[0] ?? 0, what, async (status) => {
       const counts = await Promise.all(servers.map(countReplicas));
@@ -30,7 +33,6 @@ export class StatusChecks {
         status.services.find((service) => service.name === name)?.running;
       const hasDatabase = reachable.includes(DATABASE_AT);
       const ready = status.nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
-      const isWhole = reachable.length === ALL.length;
       return {
         "has a leader": [status.leader !== null, true],
         "managers in contact": [status.quorum.contact, reachable.length],
@@ -42,12 +44,22 @@ export class StatusChecks {
         problems: [isWhole ? listProblems(status).join("; ") : "", ""],
       };
     });
+
+    if (isWhole) await this.#expectRequestsRecovered();
   }
 
   async expectNoMajority(at: number): Promise<void> {
     await this.#expect(at, `status on server-${at} names the lost majority`, ({ problems }) => ({
       "no majority": [problems.some(({ kind }) => kind === "no-majority"), true],
     }));
+  }
+
+  async #expectRequestsRecovered(): Promise<void> {
+    const check = async () => {
+      const { problems } = await this.#site.server(1).readStatus();
+      return problems.every(({ kind }) => kind !== "requests-failing");
+    };
+    await poll("status reports no failing requests", check, REQUESTS_RECOVERY_MS);
   }
 
   #countReached(entries: readonly number[]): number {
@@ -83,10 +95,11 @@ type Comparisons = Readonly<Record<string, readonly [found: unknown, wanted: unk
 /**
  * The drill's certificates last only minutes, so a step can delay a renewal too long. And the
  * drill may kill the database often enough that the status is right to report it for ten minutes.
+ * Failing requests have their own deadline.
  */
 function listProblems({ problems }: ManagerStatusResponse): readonly string[] {
   return problems
-    .filter(({ kind }) => !kind?.includes("certificate"))
+    .filter(({ kind }) => !kind?.includes("certificate") && kind !== "requests-failing")
     .filter(({ problem }) => !/^shop_db\.1 failed at least \d+ times in/.test(problem))
     .map(({ object, problem }) => `${object}: ${problem}`);
 }
