@@ -1,5 +1,6 @@
 /** A flow ends with its task and with nothing else, on every plane (docs/internals/overlay.md). */
 import { expect } from "chai";
+import { LINK_SILENCE_MAX_MS } from "../../packages/common/src/system/link/ws-link.ts";
 import { REPLACED_TASK_RESET_MS } from "../../packages/worker/src/discovery/limits.ts";
 import { OUTBOUND_TIMEOUT_MS } from "../../packages/worker/src/planes/rootless/limits.ts";
 import { IS_LONG, selectRows } from "../support/tier.ts";
@@ -54,10 +55,20 @@ for (const mode of selectRows({
       return [...(await Promise.all(ways)), ...published];
     }
 
+    /** While its task starts, the data plane proxies a published port, even on the kernel plane. */
+    async function waitUntilForwarded(): Promise<void> {
+      await until(DEADLINE_MS, "the kernel forwards the published port", async () =>
+        (await cluster.first.sh("nft list maps")).includes(`tcp . ${PUBLISHED} : goto`),
+      );
+    }
+
     /** Opens idle connections with tasks of the second server, and returns their other ends. */
     async function connectToSecond(): Promise<readonly Flow[]> {
       const held: Flow[] = [];
-      for (const way of await listWays("db")) held.push(await cluster.open("connect", way, DB));
+      for (const way of await listWays("db")) {
+        if (mode === "kernel" && way.from === "outside") await waitUntilForwarded();
+        held.push(await cluster.open("connect", way, DB));
+      }
       for (const way of await listWays("both")) {
         held.push(await cluster.open("connect", way, "both@second"));
       }
@@ -149,14 +160,14 @@ for (const mode of selectRows({
       await cluster.hosts.heal();
       await expectWorking(all);
       if (mode === "plain") return;
-      // A stream between nodes does not outlive its link, which ends after ten silent seconds.
+      // The next partition outlasts a link's timeout, and a stream ends with its link.
       const isStream = ({ from }: Flow): boolean => mode !== "kernel" && from === "outside";
       const held = all.filter((flow) => !isStream(flow));
       await cluster.hosts.partition([1], [2]);
       await until(DEADLINE_MS, "the node is down", async () =>
         /second.*down/i.test(await cluster.skein("node ls")),
       );
-      await pause(6000);
+      await pause(LINK_SILENCE_MAX_MS);
       await cluster.hosts.heal();
       await until(DEADLINE_MS, "the node is back", async () =>
         /second.*ready/i.test(await cluster.skein("node ls")),
