@@ -19,7 +19,8 @@ const PROGRAMS = {
   "worker/dist/spawner": "packages/worker/src/engine/process/spawner-main.ts",
   "worker/dist/guard": "packages/worker/src/engine/guard/guard-main.ts",
   "worker/dist/door": "packages/worker/src/planes/rootless/socket-broker-main.ts",
-  "worker/dist/password-thread": "packages/worker/src/dataplane/shell/password-thread-main.ts",
+  "worker/dist/password-thread":
+    "packages/worker/src/dataplane/shell/passwords/password-thread-main.ts",
   "worker/dist/stop-tasks": "packages/worker/src/engine/stop-tasks-main.ts",
   "worker/dist/upgrade": "packages/worker/src/upgrade/upgrade-main.ts",
   "worker/dist/builder": "packages/worker/src/builder/builder-main.ts",

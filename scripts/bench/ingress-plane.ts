@@ -11,7 +11,7 @@ import { createMetrics } from "@skein/common/system/telemetry/metrics";
 import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import type { MessageToDataPlane } from "../../packages/worker/src/dataplane/protocol.ts";
 import { DataPlaneHost } from "../../packages/worker/src/dataplane/shell/dataplane-host.ts";
-import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/raw-tcp.ts";
+import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
 
 const [name = "", address = "", dataPort = "", directory = ""] = process.argv.slice(2);
 const identity = readNodeIdentity(directory);

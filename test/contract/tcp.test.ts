@@ -1,10 +1,10 @@
 /** The contract of `Tcp`: bare handles and `net.Socket` must behave the same for a proxy. */
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
-import type { Conn, TcpBackend, TcpListener } from "@skein/worker/dataplane/shell/conn";
-import { createRawTcp, loadTcpBinding } from "@skein/worker/dataplane/shell/raw-tcp";
-import { socketTcp } from "@skein/worker/dataplane/shell/socket-tcp";
-import { splice } from "@skein/worker/dataplane/shell/splice";
+import type { Conn, TcpBackend, TcpListener } from "@skein/worker/dataplane/shell/sockets/conn";
+import { createRawTcp, loadTcpBinding } from "@skein/worker/dataplane/shell/sockets/raw-tcp";
+import { socketTcp } from "@skein/worker/dataplane/shell/sockets/socket-tcp";
+import { splice } from "@skein/worker/dataplane/shell/sockets/splice";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { ConnRecorder } from "./support/conn-recorder.ts";

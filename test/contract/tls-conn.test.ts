@@ -5,9 +5,9 @@ import { connect, createSecureContext, TLSSocket as ServerSide, type TLSSocket }
 import { clusterId, nodeId } from "@skein/common/ids";
 import { systemClock } from "@skein/common/system/system-clock";
 import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/certificates";
-import type { Conn } from "@skein/worker/dataplane/shell/conn";
-import { loadTcpBinding } from "@skein/worker/dataplane/shell/raw-tcp";
-import { createTlsConn, TLS_EARLY_BYTES_MAX } from "@skein/worker/dataplane/shell/tls-conn";
+import type { Conn } from "@skein/worker/dataplane/shell/sockets/conn";
+import { loadTcpBinding } from "@skein/worker/dataplane/shell/sockets/raw-tcp";
+import { createTlsConn, TLS_EARLY_BYTES_MAX } from "@skein/worker/dataplane/shell/tls/tls-conn";
 import { expect } from "chai";
 import { ConnRecorder } from "./support/conn-recorder.ts";
 import { itWritesAndCloses } from "./support/conn-writes.ts";

@@ -17,7 +17,7 @@ import { startDataPlane } from "@skein/worker/planes/data-plane-runner";
 import { findDataPlanePid } from "@skein/worker/planes/find-data-plane";
 import { StallReporter } from "@skein/worker/watchdog/stall-reports";
 import { expect } from "chai";
-import { MessageSocket } from "../../packages/worker/src/dataplane/shell/process-socket.ts";
+import { MessageSocket } from "../../packages/worker/src/dataplane/shell/sockets/process-socket.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";

@@ -6,8 +6,8 @@ import { promisify } from "node:util";
 import { systemClock } from "@skein/common/system/system-clock";
 import { expect } from "chai";
 import fc from "fast-check";
-import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/raw-tcp.ts";
-import type { StreamDialer } from "../../packages/worker/src/dataplane/shell/stream-dialer.ts";
+import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
+import type { StreamDialer } from "../../packages/worker/src/dataplane/shell/streams/stream-dialer.ts";
 import {
   type DirectPlan,
   DirectRelay,

@@ -10,7 +10,7 @@ import { silentLog } from "@skein/common/io/log";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import { systemClock } from "@skein/common/system/system-clock";
-import { PasswordThread } from "@skein/worker/dataplane/shell/password-thread";
+import { PasswordThread } from "@skein/worker/dataplane/shell/passwords/password-thread";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import {

@@ -8,8 +8,8 @@ import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
 import { expect } from "chai";
-import type { TcpBackend } from "../../packages/worker/src/dataplane/shell/conn.ts";
-import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/raw-tcp.ts";
+import type { TcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/conn.ts";
+import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
 import { HTTP_REPLAY_BYTES_MAX } from "../../packages/worker/src/limits.ts";
 import { pause, until } from "../support/wait.ts";
 import {

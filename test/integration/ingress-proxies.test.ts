@@ -13,7 +13,7 @@ import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import { expect } from "chai";
 import { encodeProxyHeader } from "../../packages/worker/src/dataplane/proxy-header.ts";
 import { parseProxyHeader } from "../../packages/worker/src/dataplane/proxy-header-parser.ts";
-import { socketTcp } from "../../packages/worker/src/dataplane/shell/socket-tcp.ts";
+import { socketTcp } from "../../packages/worker/src/dataplane/shell/sockets/socket-tcp.ts";
 import { createSelfSigned } from "../support/tls.ts";
 import { until } from "../support/wait.ts";
 import {

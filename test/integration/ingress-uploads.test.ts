@@ -13,7 +13,7 @@ import { mock } from "node:test";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import { needLinux } from "@skein/common/system/skip.testing";
-import { socketTcp } from "@skein/worker/dataplane/shell/socket-tcp";
+import { socketTcp } from "@skein/worker/dataplane/shell/sockets/socket-tcp";
 import { expect } from "chai";
 import { HTTP_BUFFERED_BODIES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";
 import { pause, until } from "../support/wait.ts";

@@ -10,7 +10,7 @@ import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { systemRandom } from "@skein/common/system/system-random";
 import { expect } from "chai";
-import { listPortsByAddress } from "../../packages/worker/src/dataplane/shell/socket-cache.ts";
+import { listPortsByAddress } from "../../packages/worker/src/dataplane/shell/probes/socket-cache.ts";
 import { chooseDnsPort } from "../../packages/worker/src/dns/shell/port.ts";
 import { OVERLAY_RETRY_MS } from "../../packages/worker/src/limits.ts";
 import { pause, until } from "../support/wait.ts";

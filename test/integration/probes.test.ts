@@ -7,8 +7,8 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import type { PortProbe } from "../../packages/worker/src/dataplane/probe.ts";
-import { PortProbes } from "../../packages/worker/src/dataplane/shell/port-probes.ts";
-import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/raw-tcp.ts";
+import { PortProbes } from "../../packages/worker/src/dataplane/shell/probes/port-probes.ts";
+import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
 import { until } from "../support/wait.ts";
 import { BASE_PORT, dial, NET, readAll, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 

@@ -10,8 +10,8 @@ import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import { killProcess } from "@skein/common/system/process/kill";
 import { systemClock } from "@skein/common/system/system-clock";
-import { IGNORE_EVENTS } from "@skein/worker/dataplane/shell/conn";
-import { loadTcpBinding } from "@skein/worker/dataplane/shell/raw-tcp";
+import { IGNORE_EVENTS } from "@skein/worker/dataplane/shell/sockets/conn";
+import { loadTcpBinding } from "@skein/worker/dataplane/shell/sockets/raw-tcp";
 import {
   BROKER_SPARE_SOCKETS_MAX,
   SocketBroker,

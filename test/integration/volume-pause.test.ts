@@ -14,7 +14,7 @@ import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcess, killProcessGroup } from "@skein/common/system/process/kill";
 import { needRoot } from "@skein/common/system/skip.testing";
 import { systemClock } from "@skein/common/system/system-clock";
-import { PortProbes } from "@skein/worker/dataplane/shell/port-probes";
+import { PortProbes } from "@skein/worker/dataplane/shell/probes/port-probes";
 import {
   isFreezeRequested,
   listFreezerGroups,

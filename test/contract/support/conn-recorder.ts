@@ -1,4 +1,4 @@
-import type { ConnEvents } from "@skein/worker/dataplane/shell/conn";
+import type { ConnEvents } from "@skein/worker/dataplane/shell/sockets/conn";
 
 /** Records the events of a connection. */
 export class ConnRecorder {

@@ -1,7 +1,7 @@
 /** How every kind of `Conn` orders its writes, its end and a reset. */
 import { once } from "node:events";
 import type { Socket } from "node:net";
-import type { Conn } from "@skein/worker/dataplane/shell/conn";
+import type { Conn } from "@skein/worker/dataplane/shell/sockets/conn";
 import { expect } from "chai";
 import { until } from "../../support/wait.ts";
 

@@ -24,8 +24,8 @@ import type {
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../../../packages/worker/src/dataplane/protocol.ts";
-import type { TcpBackend } from "../../../packages/worker/src/dataplane/shell/conn.ts";
-import { chooseTcpBackend } from "../../../packages/worker/src/dataplane/shell/raw-tcp.ts";
+import type { TcpBackend } from "../../../packages/worker/src/dataplane/shell/sockets/conn.ts";
+import { chooseTcpBackend } from "../../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
 import { decodeStreamMessage } from "../../../packages/worker/src/dataplane/stream-batch.ts";
 import type {
   StreamFrame,

@@ -21,7 +21,7 @@ import {
   openDataPlaneSocketPath,
   type PingMessage,
   type PongMessage,
-} from "../dataplane/shell/process-socket.ts";
+} from "../dataplane/shell/sockets/process-socket.ts";
 import { canTakeOver, PredecessorDataPlane, startSuccessorDataPlane } from "./handover.ts";
 import { type ServedDataPlane, serveDataPlane } from "./serve-data-plane.ts";
 

@@ -23,7 +23,7 @@ import {
   openDataPlaneSocketPath,
   type PingMessage,
   type PongMessage,
-} from "../dataplane/shell/process-socket.ts";
+} from "../dataplane/shell/sockets/process-socket.ts";
 import { SCRAPE_TIMEOUT_MS } from "../limits.ts";
 import { findOwnInstallation } from "../upgrade/begin-upgrade.ts";
 import { ProcessWatchdog } from "../watchdog/shell/process-watchdog.ts";

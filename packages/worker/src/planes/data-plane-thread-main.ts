@@ -5,7 +5,7 @@ import { nodeConfigSchema } from "@skein/common/model/node-config";
 import { decodeWith, text } from "@skein/common/schema";
 import * as v from "valibot";
 import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
-import type { PingMessage, PongMessage } from "../dataplane/shell/process-socket.ts";
+import type { PingMessage, PongMessage } from "../dataplane/shell/sockets/process-socket.ts";
 import { readOwnThreadId } from "../watchdog/shell/thread-sample.ts";
 import { serveDataPlane } from "./serve-data-plane.ts";
 

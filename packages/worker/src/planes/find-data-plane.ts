@@ -1,7 +1,7 @@
 /** Finds a data plane process that a previous agent started, without its help. */
 import { readlinkSync } from "node:fs";
 import { readProcessArguments, scanProcesses } from "@skein/common/system/process/process-stat";
-import type { DataPlaneArgument } from "../dataplane/shell/process-socket.ts";
+import type { DataPlaneArgument } from "../dataplane/shell/sockets/process-socket.ts";
 
 export const DATA_PLANE_PROGRAM = "dataplane-process.mjs";
 

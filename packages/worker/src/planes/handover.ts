@@ -16,7 +16,7 @@ import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseSocketInode, parseTcpTable } from "@skein/common/proc-net";
 import { readProcLink } from "@skein/common/system/process/proc-file";
 import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
-import type { ListenAddress } from "../dataplane/shell/conn.ts";
+import type { ListenAddress } from "../dataplane/shell/sockets/conn.ts";
 
 /** A new data plane that has not loaded by then is ended, and the old one serves on. */
 const SUCCESSOR_LOAD_MS = 30_000;

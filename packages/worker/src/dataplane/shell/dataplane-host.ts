@@ -18,16 +18,16 @@ import { ECHO_QUERY, EchoReceiver } from "../echo-receiver.ts";
 import type { PortProbe } from "../probe.ts";
 import type { MessageFromDataPlane, MessageToDataPlane } from "../protocol.ts";
 import { SERVICE_COUNTERS, type ServiceCounter, type ServiceTraffic } from "../service-counters.ts";
-import { type AccessLogs, openAccessLogs } from "./access-logs.ts";
-import type { TcpBackend } from "./conn.ts";
 import type { DataPlaneExtension, OverlayExtension } from "./extension.ts";
+import { type AccessLogs, openAccessLogs } from "./http/access-logs.ts";
 import { Ingress } from "./ingress.ts";
 import { ListenAddressWatcher } from "./listen-addresses.ts";
-import { PasswordThread } from "./password-thread.ts";
-import { PortProbes } from "./port-probes.ts";
-import { StreamDialer } from "./stream-dialer.ts";
-import { StreamServer } from "./stream-server.ts";
-import { dialUdp } from "./udp-conn.ts";
+import { PasswordThread } from "./passwords/password-thread.ts";
+import { PortProbes } from "./probes/port-probes.ts";
+import type { TcpBackend } from "./sockets/conn.ts";
+import { dialUdp } from "./sockets/udp-conn.ts";
+import { StreamDialer } from "./streams/stream-dialer.ts";
+import { StreamServer } from "./streams/stream-server.ts";
 
 /** The old data plane serves its open connections this long, with routes that grow stale. */
 const RETIRED_DRAIN_MS = 60_000;

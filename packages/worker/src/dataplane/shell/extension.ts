@@ -5,8 +5,8 @@
 import type { LinkAcceptor } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { DnsClientMessage, MessageToDataPlane, OverlayOptionsMessage } from "../protocol.ts";
-import type { TcpBackend } from "./conn.ts";
-import type { StreamDialer } from "./stream-dialer.ts";
+import type { TcpBackend } from "./sockets/conn.ts";
+import type { StreamDialer } from "./streams/stream-dialer.ts";
 
 /** Connects to tasks that run in a different network namespace from the node. */
 export interface TaskConnector {

@@ -15,14 +15,14 @@ import type { RequestOrigin } from "../http/real-client.ts";
 import type { RequestEvidence } from "../http/request-evidence.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
-import type { AccessLogs } from "./access-logs.ts";
-import type { BodyBuffers } from "./body-buffer.ts";
-import type { Conn, TcpBackend } from "./conn.ts";
-import type { LoadShedder } from "./load-shedder.ts";
-import type { PasswordChecker } from "./password-thread.ts";
-import { RequestGate } from "./request-gate.ts";
-import type { StreamDialer } from "./stream-dialer.ts";
-import type { TaskSession } from "./task-session.ts";
+import type { AccessLogs } from "./http/access-logs.ts";
+import type { BodyBuffers } from "./http/body-buffer.ts";
+import type { LoadShedder } from "./http/load-shedder.ts";
+import type { TaskSession } from "./http/task-session.ts";
+import type { PasswordChecker } from "./passwords/password-thread.ts";
+import { RequestGate } from "./passwords/request-gate.ts";
+import type { Conn, TcpBackend } from "./sockets/conn.ts";
+import type { StreamDialer } from "./streams/stream-dialer.ts";
 import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 
 export interface IngressDeps {

@@ -3,8 +3,8 @@
 import { PROXY_HEADER_WITHIN_MS } from "../http/limits.ts";
 import type { ProxyHeader } from "../proxy-header.ts";
 import { parseProxyHeader } from "../proxy-header-parser.ts";
-import type { Conn, ConnEvents } from "./conn.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
+import type { Conn, ConnEvents } from "./sockets/conn.ts";
 
 const REMEDY =
   "Enable the PROXY protocol at the proxy, or see: skein swarm update --proxy-protocol";

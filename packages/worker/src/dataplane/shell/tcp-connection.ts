@@ -8,11 +8,11 @@
 import { SPLICE_QUEUE_BYTES_MAX, WITHDRAWN_IDLE_MS } from "../../limits.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
-import { type Conn, discard, EMPTY, IGNORE_EVENTS } from "./conn.ts";
-import { HttpConnection } from "./http-connection.ts";
+import { HttpConnection } from "./http/http-connection.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
-import { mayReachTask } from "./request-gate.ts";
-import { splice } from "./splice.ts";
+import { mayReachTask } from "./passwords/request-gate.ts";
+import { type Conn, discard, EMPTY, IGNORE_EVENTS } from "./sockets/conn.ts";
+import { splice } from "./sockets/splice.ts";
 import {
   type BackendRequester,
   ConnectAttempts,

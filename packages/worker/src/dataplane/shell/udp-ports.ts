@@ -6,8 +6,8 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { UDP_CLIENTS_MAX } from "../../limits.ts";
-import { type Conn, discard } from "./conn.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
+import { type Conn, discard } from "./sockets/conn.ts";
 import {
   type BackendRequester,
   ConnectAttempts,

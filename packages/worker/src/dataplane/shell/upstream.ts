@@ -17,11 +17,11 @@ import {
   IGNORE_EVENTS,
   type PendingDial,
   type TcpBackend,
-} from "./conn.ts";
-import type { MuxLink, StreamReceiver } from "./mux-link.ts";
-import { wrapDatagramStream } from "./packets.ts";
-import { StreamConn } from "./stream-conn.ts";
-import type { StreamDialer } from "./stream-dialer.ts";
+} from "./sockets/conn.ts";
+import { wrapDatagramStream } from "./sockets/packets.ts";
+import type { MuxLink, StreamReceiver } from "./streams/mux-link.ts";
+import { StreamConn } from "./streams/stream-conn.ts";
+import type { StreamDialer } from "./streams/stream-dialer.ts";
 
 /** Idle connections kept per task for later requests. With fewer, a busy node keeps dialling. */
 const POOL_PER_TASK_MAX = 512;

@@ -13,10 +13,15 @@ import { randomUUID } from "node:crypto";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { ConnectTarget } from "../../dataplane/connections.ts";
-import type { Conn, PendingDial, TcpBackend, TcpListener } from "../../dataplane/shell/conn.ts";
-import { EMPTY, IGNORE_EVENTS } from "../../dataplane/shell/conn.ts";
-import { splice } from "../../dataplane/shell/splice.ts";
-import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
+import type {
+  Conn,
+  PendingDial,
+  TcpBackend,
+  TcpListener,
+} from "../../dataplane/shell/sockets/conn.ts";
+import { EMPTY, IGNORE_EVENTS } from "../../dataplane/shell/sockets/conn.ts";
+import { splice } from "../../dataplane/shell/sockets/splice.ts";
+import type { StreamDialer } from "../../dataplane/shell/streams/stream-dialer.ts";
 import { dialUpstream, type UpstreamCallback } from "../../dataplane/shell/upstream.ts";
 import { OVERLAY_RETRY_MS } from "../../limits.ts";
 

@@ -4,9 +4,9 @@
  */
 import { must } from "@skein/common/assert";
 import { sharesNodeNetwork } from "../../agent/address.ts";
-import type { TcpBackend } from "../../dataplane/shell/conn.ts";
 import type { TaskConnector } from "../../dataplane/shell/extension.ts";
-import { dialUdp } from "../../dataplane/shell/udp-conn.ts";
+import type { TcpBackend } from "../../dataplane/shell/sockets/conn.ts";
+import { dialUdp } from "../../dataplane/shell/sockets/udp-conn.ts";
 import { InnerGateway, type InnerGatewayOptions } from "../rootless/gateway.ts";
 
 type Services = Pick<InnerGatewayOptions, "answer" | "forwarder" | "relay">;

@@ -18,8 +18,8 @@ import type {
   MessageToDataPlane,
   OverlayOptionsMessage,
 } from "../../dataplane/protocol.ts";
-import type { Conn, TcpBackend } from "../../dataplane/shell/conn.ts";
-import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
+import type { Conn, TcpBackend } from "../../dataplane/shell/sockets/conn.ts";
+import type { StreamDialer } from "../../dataplane/shell/streams/stream-dialer.ts";
 import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
 import type { DnsQuestion } from "../../dns/message.ts";
 import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";

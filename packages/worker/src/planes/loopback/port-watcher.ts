@@ -5,7 +5,10 @@ import { TASK_LISTEN_PORTS_MAX } from "@skein/common/limits";
 import { type Instant, untilTickMs } from "@skein/common/time";
 import { selectWithinLimit } from "@skein/common/within-limit";
 import { sharesNodeNetwork } from "../../agent/address.ts";
-import { listPortsByAddress, listPortsInNamespace } from "../../dataplane/shell/socket-cache.ts";
+import {
+  listPortsByAddress,
+  listPortsInNamespace,
+} from "../../dataplane/shell/probes/socket-cache.ts";
 
 /** How often listening sockets are scanned while a task on an overlay network has none yet. */
 const LISTEN_SCAN_FAST_MS = 100;

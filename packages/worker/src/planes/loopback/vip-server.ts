@@ -10,11 +10,16 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { RouteBackend } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
-import type { Conn, PendingDial, TcpBackend, TcpListener } from "../../dataplane/shell/conn.ts";
-import { IGNORE_EVENTS } from "../../dataplane/shell/conn.ts";
-import { SocketTables } from "../../dataplane/shell/proc-sockets.ts";
-import { splice } from "../../dataplane/shell/splice.ts";
-import type { StreamDialer } from "../../dataplane/shell/stream-dialer.ts";
+import { SocketTables } from "../../dataplane/shell/probes/proc-sockets.ts";
+import type {
+  Conn,
+  PendingDial,
+  TcpBackend,
+  TcpListener,
+} from "../../dataplane/shell/sockets/conn.ts";
+import { IGNORE_EVENTS } from "../../dataplane/shell/sockets/conn.ts";
+import { splice } from "../../dataplane/shell/sockets/splice.ts";
+import type { StreamDialer } from "../../dataplane/shell/streams/stream-dialer.ts";
 import { dialUpstream } from "../../dataplane/shell/upstream.ts";
 import { BUSY_BACKEND_WAIT_MS, CONNECT_TIMEOUT_MS, OVERLAY_RETRY_MS } from "../../limits.ts";
 import type { VipPort } from "./vip-table.ts";

@@ -8,14 +8,14 @@ import type { Server } from "node:net";
 import type { Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { Conn, PendingDial } from "../../dataplane/shell/conn.ts";
+import type { Conn, PendingDial } from "../../dataplane/shell/sockets/conn.ts";
 import {
   connectRaw,
   interceptConnections,
   type TcpBinding,
   type TcpHandle,
-} from "../../dataplane/shell/raw-tcp.ts";
-import { splice } from "../../dataplane/shell/splice.ts";
+} from "../../dataplane/shell/sockets/raw-tcp.ts";
+import { splice } from "../../dataplane/shell/sockets/splice.ts";
 import {
   decodeEgressDestination,
   EGRESS_PROXY_PORT,

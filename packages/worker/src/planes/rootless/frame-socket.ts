@@ -2,7 +2,7 @@
 import type { Socket } from "node:dgram";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import { batchPerTurn } from "../../dataplane/shell/turn-batch.ts";
+import { batchPerTurn } from "../../dataplane/shell/sockets/turn-batch.ts";
 import { FRAME_RELAY_PORT } from "../kernel/rules.ts";
 import type { FrameDropReason } from "./frame-links.ts";
 import type { BindAddress } from "./socket-broker.ts";

@@ -6,7 +6,7 @@ import type { Metrics } from "@skein/common/io/metrics";
 import { systemClock } from "@skein/common/system/system-clock";
 import { getGatewayAddress } from "../../agent/address.ts";
 import type { TaskConnector } from "../../dataplane/shell/extension.ts";
-import { loadTcpBinding } from "../../dataplane/shell/raw-tcp.ts";
+import { loadTcpBinding } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { StallReporter } from "../../watchdog/stall-reports.ts";
 import { EGRESS_HOST } from "../kernel/names.ts";

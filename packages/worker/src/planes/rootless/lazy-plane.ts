@@ -11,8 +11,8 @@ import type {
   MessageToDataPlane,
   TaskRun,
 } from "../../dataplane/protocol.ts";
-import { DATA_PLANE_POLL_MS } from "../../dataplane/shell/process-socket.ts";
-import { listPortsInNamespace } from "../../dataplane/shell/socket-cache.ts";
+import { listPortsInNamespace } from "../../dataplane/shell/probes/socket-cache.ts";
+import { DATA_PLANE_POLL_MS } from "../../dataplane/shell/sockets/process-socket.ts";
 import { EGRESS_PROXY_PORT } from "../kernel/egress-rules.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../plane.ts";
 import { findInnerNamespaces } from "./inner-namespaces.ts";

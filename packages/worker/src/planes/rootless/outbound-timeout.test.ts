@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect } from "chai";
-import type { Conn } from "../../dataplane/shell/conn.ts";
+import type { Conn } from "../../dataplane/shell/sockets/conn.ts";
 import { OUTBOUND_TIMEOUT_MS } from "./limits.ts";
 import { OutboundTimeout } from "./outbound-timeout.ts";
 

@@ -7,8 +7,8 @@
  */
 import { readFile } from "node:fs/promises";
 import type { Timer } from "@skein/common/io/clock";
-import type { Conn } from "../../dataplane/shell/conn.ts";
-import type { TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
+import type { Conn } from "../../dataplane/shell/sockets/conn.ts";
+import type { TcpHandle } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { formatTcpConnection, parseTcpSockets } from "../kernel/tcp-connections.ts";
 import { OUTBOUND_TIMEOUT_MS } from "./limits.ts";
 

@@ -13,7 +13,7 @@ import {
   probeNetworkTools,
 } from "@skein/common/system/preflight/probes";
 import { findHostTool } from "@skein/common/system/process/host-tool";
-import { loadTcpBinding } from "../../dataplane/shell/raw-tcp.ts";
+import { loadTcpBinding } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { NetTools } from "../kernel/shell/net-tools.ts";
 import { checkNftRules, PROBE_RULES_INPUT } from "../kernel/shell/probe.ts";
 import { createInnerNamespaces, type InnerNamespaces } from "./inner-namespaces.ts";

@@ -8,7 +8,7 @@ import { createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { errorMessage } from "@skein/common/error-message";
-import { loadTcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
+import { loadTcpBinding, type TcpHandle } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { LISTEN_BACKLOG_MAX } from "../../limits.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 import {

@@ -8,9 +8,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { Socket as UdpSocket } from "node:dgram";
 import { Server } from "node:net";
 import { fileURLToPath } from "node:url";
-import type { PendingDial, TcpBackend } from "../../dataplane/shell/conn.ts";
-import { connectRaw, type TcpBinding, type TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
-import { connectUdp } from "../../dataplane/shell/udp-conn.ts";
+import type { PendingDial, TcpBackend } from "../../dataplane/shell/sockets/conn.ts";
+import {
+  connectRaw,
+  type TcpBinding,
+  type TcpHandle,
+} from "../../dataplane/shell/sockets/raw-tcp.ts";
+import { connectUdp } from "../../dataplane/shell/sockets/udp-conn.ts";
 import { toTaskAlias } from "../../dataplane/task-alias.ts";
 import { ProcessWatchdog } from "../../watchdog/shell/process-watchdog.ts";
 import { sampleThread } from "../../watchdog/shell/thread-sample.ts";

@@ -4,7 +4,7 @@
  * internal pipe, so the receiver must be ready to ask again in the ordinary way.
  */
 import type { ChildProcess } from "node:child_process";
-import type { TcpBinding, TcpHandle } from "../../dataplane/shell/raw-tcp.ts";
+import type { TcpBinding, TcpHandle } from "../../dataplane/shell/sockets/raw-tcp.ts";
 
 /** The end of such a message. Linux ends a read after the bytes that came with a descriptor. */
 const MESSAGE_END = '"unacknowledged":true}\n';

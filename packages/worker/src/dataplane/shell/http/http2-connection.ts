@@ -11,19 +11,19 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { TLSSocket } from "node:tls";
-import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../limits.ts";
-import { parseRequestHeadText } from "../http/http-head.ts";
-import { translateRequest } from "../http/http2-headers.ts";
-import { HTTP_IDLE_MS, HTTP2_HEAD_BYTES_MAX } from "../http/limits.ts";
-import { getLingerMs } from "../http/linger.ts";
-import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
-import { toPeer } from "./conn.ts";
+import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../../limits.ts";
+import { parseRequestHeadText } from "../../http/http-head.ts";
+import { translateRequest } from "../../http/http2-headers.ts";
+import { HTTP_IDLE_MS, HTTP2_HEAD_BYTES_MAX } from "../../http/limits.ts";
+import { getLingerMs } from "../../http/linger.ts";
+import type { ProxyAddress, ServerAddress } from "../../proxy-header.ts";
+import type { IngressClient, IngressContext } from "../ingress-context.ts";
+import { toPeer } from "../sockets/conn.ts";
+import type { TcpHandle } from "../sockets/raw-tcp.ts";
 import { GrpcCall } from "./grpc-call.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
-import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { OVERLOADED_HEADERS } from "./load-shedder.ts";
-import type { TcpHandle } from "./raw-tcp.ts";
 
 /** Requests in progress on one connection. */
 const HTTP2_STREAMS_MAX = 128;

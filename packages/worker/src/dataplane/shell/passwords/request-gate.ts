@@ -8,11 +8,11 @@ import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { matchRoutingRule } from "@skein/common/model/request-rules";
-import { readBasicCredentials } from "../http/basic-credentials.ts";
-import type { RequestHead } from "../http/http-head.ts";
-import { buildErrorResponse, describeStatus, type OwnResponse } from "../http/http-rewrite.ts";
-import { removeIdentity, replaceCredentials, stripPrefix } from "../http/label-rewrite.ts";
-import { hasDotSegment, needsPassword, PathGuard } from "../http/path-guard.ts";
+import { readBasicCredentials } from "../../http/basic-credentials.ts";
+import type { RequestHead } from "../../http/http-head.ts";
+import { buildErrorResponse, describeStatus, type OwnResponse } from "../../http/http-rewrite.ts";
+import { removeIdentity, replaceCredentials, stripPrefix } from "../../http/label-rewrite.ts";
+import { hasDotSegment, needsPassword, PathGuard } from "../../http/path-guard.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { UserList } from "./user-list.ts";
 

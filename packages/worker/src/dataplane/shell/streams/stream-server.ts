@@ -5,14 +5,14 @@
 import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
-import { CONNECT_HEDGE_DELAY_MS } from "../../limits.ts";
-import { type DataPlaneEffect, type DataPlaneInput, RELAYED_STREAMS_MAX } from "../dataplane.ts";
-import type { StreamErrorCode, StreamFrame } from "../stream-frame.ts";
-import { toTaskAlias } from "../task-alias.ts";
-import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "./conn.ts";
+import { CONNECT_HEDGE_DELAY_MS } from "../../../limits.ts";
+import { type DataPlaneEffect, type DataPlaneInput, RELAYED_STREAMS_MAX } from "../../dataplane.ts";
+import type { StreamErrorCode, StreamFrame } from "../../stream-frame.ts";
+import { toTaskAlias } from "../../task-alias.ts";
+import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "../sockets/conn.ts";
+import { wrapDatagramStream } from "../sockets/packets.ts";
+import { splice } from "../sockets/splice.ts";
 import { MuxLink, type StreamReceiver } from "./mux-link.ts";
-import { wrapDatagramStream } from "./packets.ts";
-import { splice } from "./splice.ts";
 import { StreamConn } from "./stream-conn.ts";
 
 type Relay = Extract<DataPlaneEffect, { kind: "relay" }>;

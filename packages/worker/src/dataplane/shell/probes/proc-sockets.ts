@@ -7,7 +7,7 @@ import {
   type TcpRow,
 } from "@skein/common/proc-net";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
-import type { ListenSocket } from "../listeners.ts";
+import type { ListenSocket } from "../../listeners.ts";
 
 /** Bytes of a socket table (150 per socket) that a probe reads to find queued connections. */
 const PROBE_TABLE_BYTES_MAX = 256 * 1024;

@@ -7,8 +7,8 @@ import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Link, LinkCloseInfo, LinkReceiver, Network } from "@skein/common/io/network";
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
-import { CONNECT_TIMEOUT_MS } from "../../limits.ts";
-import type { DataPlanePeer } from "../protocol.ts";
+import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
+import type { DataPlanePeer } from "../../protocol.ts";
 import { MuxLink } from "./mux-link.ts";
 
 /**

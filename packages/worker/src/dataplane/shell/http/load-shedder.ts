@@ -1,7 +1,7 @@
 /** Runs the request queue on the turns of the event loop. */
 import type { Clock } from "@skein/common/io/clock";
-import { buildErrorResponse, type OwnResponse } from "../http/http-rewrite.ts";
-import { RequestQueue } from "../http/request-queue.ts";
+import { buildErrorResponse, type OwnResponse } from "../../http/http-rewrite.ts";
+import { RequestQueue } from "../../http/request-queue.ts";
 
 const [CAUSE, REMEDY] = ["this node is overloaded", "Spread the requests over more nodes."];
 export const OVERLOADED: OwnResponse = buildErrorResponse(503, CAUSE, REMEDY);

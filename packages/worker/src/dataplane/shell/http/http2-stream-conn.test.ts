@@ -3,8 +3,8 @@ import * as http2 from "node:http2";
 import type { AddressInfo } from "node:net";
 import { must } from "@skein/common/assert";
 import { expect } from "chai";
-import { translateRequest } from "../http/http2-headers.ts";
-import { IGNORE_EVENTS } from "./conn.ts";
+import { translateRequest } from "../../http/http2-headers.ts";
+import { IGNORE_EVENTS } from "../sockets/conn.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
 
 const RESPONSE = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";

@@ -7,11 +7,11 @@
  * trace for that write. This took a tenth of the time of a request.
  */
 import { constants, type ServerHttp2Stream } from "node:http2";
-import { HttpBodyReader } from "../http/http-body.ts";
-import { parseResponseHeadText, type ResponseHead } from "../http/http-head.ts";
-import { type TranslatedRequest, translateResponse } from "../http/http2-headers.ts";
-import type { ProxyAddress } from "../proxy-header.ts";
-import { type Conn, type ConnEvents, IGNORE_EVENTS } from "./conn.ts";
+import { HttpBodyReader } from "../../http/http-body.ts";
+import { parseResponseHeadText, type ResponseHead } from "../../http/http-head.ts";
+import { type TranslatedRequest, translateResponse } from "../../http/http2-headers.ts";
+import type { ProxyAddress } from "../../proxy-header.ts";
+import { type Conn, type ConnEvents, IGNORE_EVENTS } from "../sockets/conn.ts";
 
 const CRLF = Buffer.from("\r\n");
 const LAST_CHUNK = Buffer.from("0\r\n\r\n");

@@ -1,7 +1,7 @@
 /** The users of one value of a secret. A new value gets a new list, and so an empty cache. */
 import { createHmac, randomBytes } from "node:crypto";
 import type { Htpasswd } from "@skein/common/model/htpasswd";
-import type { BasicCredentials } from "../http/basic-credentials.ts";
+import type { BasicCredentials } from "../../http/basic-credentials.ts";
 import type { PasswordChecker, PasswordResult } from "./password-thread.ts";
 
 /** Correct credentials that are remembered. A client sends them with every request. */

@@ -6,10 +6,10 @@
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../limits.ts";
-import { HttpBodyReader } from "../http/http-body.ts";
-import type { BodyFraming } from "../http/http-fields.ts";
-import type { Conn } from "./conn.ts";
+import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../../limits.ts";
+import { HttpBodyReader } from "../../http/http-body.ts";
+import type { BodyFraming } from "../../http/http-fields.ts";
+import type { Conn } from "../sockets/conn.ts";
 
 /** What all buffers of a node share. */
 export interface BodyBuffers {

@@ -5,36 +5,40 @@
  */
 
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
-import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
-import type { RequestHead } from "../http/http-head.ts";
-import { buildErrorResponse, describeForwarding, type OwnResponse } from "../http/http-rewrite.ts";
+import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
+import type { RequestHead } from "../../http/http-head.ts";
+import {
+  buildErrorResponse,
+  describeForwarding,
+  type OwnResponse,
+} from "../../http/http-rewrite.ts";
 import {
   buildGrpcError,
   buildGrpcRequest,
   classifyGrpcStatus,
   copyHeaders,
-} from "../http/http2-headers.ts";
-import { selectOwnResponseHeaders, setHttp2Headers } from "../http/label-rewrite.ts";
-import type { RequestOrigin } from "../http/real-client.ts";
-import type { ConnectionEnds } from "../ingress-policy.ts";
-import { encodeProxyHeader } from "../proxy-header.ts";
-import { IGNORE_EVENTS } from "./conn.ts";
-import { isSentInFull } from "./http2-stream-conn.ts";
-import type { IngressContext } from "./ingress-context.ts";
+} from "../../http/http2-headers.ts";
+import { selectOwnResponseHeaders, setHttp2Headers } from "../../http/label-rewrite.ts";
+import type { RequestOrigin } from "../../http/real-client.ts";
+import type { ConnectionEnds } from "../../ingress-policy.ts";
+import { encodeProxyHeader } from "../../proxy-header.ts";
+import type { IngressContext } from "../ingress-context.ts";
 import {
   type Admission,
   type AdmittedRequest,
   mayReachTask,
   NOT_ADMITTED,
-} from "./request-gate.ts";
-import { RequestWatch } from "./request-watch.ts";
-import { TaskSession } from "./task-session.ts";
+} from "../passwords/request-gate.ts";
+import { IGNORE_EVENTS } from "../sockets/conn.ts";
 import {
   type BackendRequester,
   ConnectAttempts,
   type ConnectEffect,
   type RejectEffect,
-} from "./upstream.ts";
+} from "../upstream.ts";
+import { isSentInFull } from "./http2-stream-conn.ts";
+import { RequestWatch } from "./request-watch.ts";
+import { TaskSession } from "./task-session.ts";
 
 /** Further tasks that are tried for one call. */
 const GRPC_RETRIES_MAX = 3;

@@ -12,7 +12,7 @@ import {
   LISTEN_BACKLOG_MAX,
   READ_BUFFER_BYTES,
   SPLICE_QUEUE_BYTES_MAX,
-} from "../../limits.ts";
+} from "../../../limits.ts";
 import {
   type Conn,
   type ConnEvents,

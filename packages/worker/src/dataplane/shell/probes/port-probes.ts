@@ -7,11 +7,11 @@
 import type { TaskId } from "@skein/common/ids";
 import type { TcpEndpoint } from "@skein/common/proc-net";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
-import { isFreezeRequested, listFreezerGroups } from "../../engine/limits/freezer.ts";
-import type { ListenSocket, ListenSocketScan } from "../listeners.ts";
-import type { PortProbe, ProbeResult } from "../probe.ts";
-import type { PortProbeReading } from "../target-port.ts";
-import type { TcpBackend } from "./conn.ts";
+import { isFreezeRequested, listFreezerGroups } from "../../../engine/limits/freezer.ts";
+import type { ListenSocket, ListenSocketScan } from "../../listeners.ts";
+import type { PortProbe, ProbeResult } from "../../probe.ts";
+import type { PortProbeReading } from "../../target-port.ts";
+import type { TcpBackend } from "../sockets/conn.ts";
 import type { SocketTables } from "./proc-sockets.ts";
 import { getSocketTables } from "./socket-cache.ts";
 import { findHeldSockets, listDescendants, listProcessGroup } from "./socket-holders.ts";

@@ -8,11 +8,11 @@ import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import { must } from "@skein/common/assert";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import type { ServingPlan } from "../dataplane.ts";
-import type { CertificateHostnames } from "../http/certificate-choice.ts";
-import { chooseCertificate, parseCertificateHosts } from "../http/certificate-choice.ts";
-import type { Conn } from "./conn.ts";
-import { loadTcpBinding } from "./raw-tcp.ts";
+import type { ServingPlan } from "../../dataplane.ts";
+import type { CertificateHostnames } from "../../http/certificate-choice.ts";
+import { chooseCertificate, parseCertificateHosts } from "../../http/certificate-choice.ts";
+import type { Conn } from "../sockets/conn.ts";
+import { loadTcpBinding } from "../sockets/raw-tcp.ts";
 import { createTlsConn } from "./tls-conn.ts";
 
 /** Timeout of a client's handshake on a TLS port. */

@@ -2,8 +2,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { clusterId, nodeId, taskId } from "@skein/common/ids";
 import type { Link } from "@skein/common/io/network";
 import { expect } from "chai";
-import { decodeStreamMessage } from "../stream-batch.ts";
-import { decodeStreamFrame, encodeStreamFrame } from "../stream-frame.ts";
+import { decodeStreamMessage } from "../../stream-batch.ts";
+import { decodeStreamFrame, encodeStreamFrame } from "../../stream-frame.ts";
 import { type MuxEvents, MuxLink } from "./mux-link.ts";
 
 const ignore = (): void => undefined;

@@ -9,12 +9,12 @@
  * left. The byte count is what the kernel took, including what is still in the socket's buffer.
  */
 
-import { HTTP_REPLAY_BYTES_MAX } from "../../limits.ts";
-import { stickyCookieValue } from "../balancer.ts";
-import { HttpBodyReader } from "../http/http-body.ts";
-import type { BodyFraming } from "../http/http-fields.ts";
-import type { RequestHead, ResponseHead } from "../http/http-head.ts";
-import { parseResponseHead, parseResponseHeadText } from "../http/http-head.ts";
+import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
+import { stickyCookieValue } from "../../balancer.ts";
+import { HttpBodyReader } from "../../http/http-body.ts";
+import type { BodyFraming } from "../../http/http-fields.ts";
+import type { RequestHead, ResponseHead } from "../../http/http-head.ts";
+import { parseResponseHead, parseResponseHeadText } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
   describeForwarding,
@@ -28,14 +28,20 @@ import {
   mayHideRequests,
   type OwnResponse,
   wantsUpgrade,
-} from "../http/http-rewrite.ts";
-import { setBodyLength, setResponseHeaders } from "../http/label-rewrite.ts";
-import { HeadBuffer } from "../http/large-heads.ts";
-import { HTTP_BUFFERED_BODIES_MAX } from "../http/limits.ts";
-import { isMissingAsset } from "../http/missing-asset.ts";
-import type { RequestOrigin } from "../http/real-client.ts";
-import { encodeProxyHeader } from "../proxy-header.ts";
-import { BODY_TOO_LARGE, BodyBuffer } from "./body-buffer.ts";
+} from "../../http/http-rewrite.ts";
+import { setBodyLength, setResponseHeaders } from "../../http/label-rewrite.ts";
+import { HeadBuffer } from "../../http/large-heads.ts";
+import { HTTP_BUFFERED_BODIES_MAX } from "../../http/limits.ts";
+import { isMissingAsset } from "../../http/missing-asset.ts";
+import type { RequestOrigin } from "../../http/real-client.ts";
+import { encodeProxyHeader } from "../../proxy-header.ts";
+import type { ExchangeOwner } from "../ingress-context.ts";
+import {
+  type Admission,
+  type AdmittedRequest,
+  mayReachTask,
+  NOT_ADMITTED,
+} from "../passwords/request-gate.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -43,22 +49,16 @@ import {
   EMPTY,
   IGNORE_EVENTS,
   type ReusableStream,
-} from "./conn.ts";
-import type { ExchangeOwner } from "./ingress-context.ts";
-import { OVERLOADED } from "./load-shedder.ts";
-import {
-  type Admission,
-  type AdmittedRequest,
-  mayReachTask,
-  NOT_ADMITTED,
-} from "./request-gate.ts";
-import { RequestWatch } from "./request-watch.ts";
+} from "../sockets/conn.ts";
 import {
   type BackendRequester,
   ConnectAttempts,
   type ConnectEffect,
   type RejectEffect,
-} from "./upstream.ts";
+} from "../upstream.ts";
+import { BODY_TOO_LARGE, BodyBuffer } from "./body-buffer.ts";
+import { OVERLOADED } from "./load-shedder.ts";
+import { RequestWatch } from "./request-watch.ts";
 
 const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 const STALLED_REMEDY = "To wait longer, set the service label skein.http.buffer-body=off.";

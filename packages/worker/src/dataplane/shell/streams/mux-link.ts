@@ -1,9 +1,9 @@
 /** Either end of a `/stream` link. Dispatches frames to streams and enforces the link's budget. */
 import { type TaskId, taskId } from "@skein/common/ids";
 import type { Link } from "@skein/common/io/network";
-import { LinkFlowWindow } from "../link-budget.ts";
-import { decodeStreamMessage, StreamMessageWriter } from "../stream-batch.ts";
-import { STREAM_HEAD_BYTES, type StreamFrame } from "../stream-frame.ts";
+import { LinkFlowWindow } from "../../link-budget.ts";
+import { decodeStreamMessage, StreamMessageWriter } from "../../stream-batch.ts";
+import { STREAM_HEAD_BYTES, type StreamFrame } from "../../stream-frame.ts";
 
 /** One stream of a link. */
 export interface StreamReceiver {

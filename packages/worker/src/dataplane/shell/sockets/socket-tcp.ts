@@ -1,6 +1,10 @@
 /** TCP over `net.Socket`: the fallback when raw handles are unavailable. */
 import { connect, createServer, type Socket } from "node:net";
-import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX, SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
+import {
+  KEEP_ALIVE_AFTER_MS,
+  LISTEN_BACKLOG_MAX,
+  SPLICE_QUEUE_BYTES_MAX,
+} from "../../../limits.ts";
 import {
   type Conn,
   type ConnEvents,

@@ -1,24 +1,24 @@
 /** One client of a published port that speaks HTTP: its requests, one after the other. */
 
 import { getLabelDefault } from "@skein/common/model/labels/read";
-import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../limits.ts";
-import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../http/http-head.ts";
+import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../../limits.ts";
+import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
   formatOwnResponse,
   isKeepAlive,
   type OwnResponse,
-} from "../http/http-rewrite.ts";
-import { selectOwnResponseHeaders, setResponseHeaders } from "../http/label-rewrite.ts";
-import { HeadBuffer, HeadReservation } from "../http/large-heads.ts";
-import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../http/limits.ts";
-import { getLingerMs } from "../http/linger.ts";
-import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
-import { type Conn, type ConnEvents, EMPTY } from "./conn.ts";
+} from "../../http/http-rewrite.ts";
+import { selectOwnResponseHeaders, setResponseHeaders } from "../../http/label-rewrite.ts";
+import { HeadBuffer, HeadReservation } from "../../http/large-heads.ts";
+import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../../http/limits.ts";
+import { getLingerMs } from "../../http/linger.ts";
+import type { ProxyAddress, ServerAddress } from "../../proxy-header.ts";
+import type { ExchangeOwner, IngressClient, IngressContext } from "../ingress-context.ts";
+import { mayReachTask } from "../passwords/request-gate.ts";
+import { type Conn, type ConnEvents, EMPTY } from "../sockets/conn.ts";
+import { splice } from "../sockets/splice.ts";
 import { HttpExchange } from "./http-exchange.ts";
-import type { ExchangeOwner, IngressClient, IngressContext } from "./ingress-context.ts";
-import { mayReachTask } from "./request-gate.ts";
-import { splice } from "./splice.ts";
 
 /** Time from the first byte of a request's head to its last, which cuts off slow senders. */
 const HTTP_HEAD_WITHIN_MS = 10_000;

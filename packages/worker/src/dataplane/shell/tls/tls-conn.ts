@@ -8,7 +8,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
-import { SPLICE_QUEUE_BYTES_MAX } from "../../limits.ts";
+import { SPLICE_QUEUE_BYTES_MAX } from "../../../limits.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -17,10 +17,10 @@ import {
   IGNORE_EVENTS,
   type Peer,
   toPeer,
-} from "./conn.ts";
-import { DeferredText } from "./deferred-text.ts";
-import { END_OF_FILE, type TcpBinding, type TcpHandle } from "./raw-tcp.ts";
-import { SocketConn } from "./socket-tcp.ts";
+} from "../sockets/conn.ts";
+import { DeferredText } from "../sockets/deferred-text.ts";
+import { END_OF_FILE, type TcpBinding, type TcpHandle } from "../sockets/raw-tcp.ts";
+import { SocketConn } from "../sockets/socket-tcp.ts";
 
 /** Bytes buffered from a TLS client before it has a reader: one read brings 80 KiB or so. */
 export const TLS_EARLY_BYTES_MAX = 128 * 1024;

@@ -7,8 +7,8 @@ import { appendFile, mkdir, rename, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import { ACCESS_FILE_BYTES_MAX } from "../../limits.ts";
-import { accessLogPath } from "../../logs/log-files.ts";
+import { ACCESS_FILE_BYTES_MAX } from "../../../limits.ts";
+import { accessLogPath } from "../../../logs/log-files.ts";
 
 /** Bytes of access log that wait for the disk. Further lines are dropped and counted. */
 const ACCESS_QUEUE_BYTES_MAX = 4 * 1024 * 1024;

@@ -4,8 +4,8 @@
  */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { Duplex } from "node:stream";
-import { type Conn, type ConnEvents, discard, IGNORE_EVENTS } from "./conn.ts";
-import type { PooledConn } from "./upstream.ts";
+import { type Conn, type ConnEvents, discard, IGNORE_EVENTS } from "../sockets/conn.ts";
+import type { PooledConn } from "../upstream.ts";
 
 export class TaskSession implements PooledConn {
   readonly session: ClientHttp2Session;

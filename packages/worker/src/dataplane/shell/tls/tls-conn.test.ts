@@ -1,9 +1,9 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { expect } from "chai";
-import { READ_BUFFER_BYTES } from "../../limits.ts";
-import { IGNORE_EVENTS } from "./conn.ts";
-import type { TcpBinding } from "./raw-tcp.ts";
+import { READ_BUFFER_BYTES } from "../../../limits.ts";
+import { IGNORE_EVENTS } from "../sockets/conn.ts";
+import type { TcpBinding } from "../sockets/raw-tcp.ts";
 import { TLS_EARLY_BYTES_MAX, TlsConn, type TlsHandle } from "./tls-conn.ts";
 
 describe("TLS client whose handle does not stop reading", () => {

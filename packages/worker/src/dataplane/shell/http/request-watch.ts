@@ -1,8 +1,8 @@
 /** Reports one request's outcome as evidence, unless the link to the task's node is at fault. */
-import { CONNECT_TIMEOUT_MS } from "../../limits.ts";
-import type { RequestIdentity, WatchedRequest } from "../http/request-evidence.ts";
-import type { Conn } from "./conn.ts";
-import type { IngressContext } from "./ingress-context.ts";
+import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
+import type { RequestIdentity, WatchedRequest } from "../../http/request-evidence.ts";
+import type { IngressContext } from "../ingress-context.ts";
+import type { Conn } from "../sockets/conn.ts";
 
 type TaskLink = Pick<Conn, "isSilent" | "checkAlive">;
 

@@ -7,15 +7,15 @@
  * frame. V8 counts new buffers towards its next full collection, so one for each read is costly.
  */
 import { unreachable } from "@skein/common/assert";
-import { StreamFlow, type StreamFlowEffect } from "../stream-flow.ts";
-import type { StreamFrame, StreamPayload } from "../stream-frame.ts";
+import { StreamFlow, type StreamFlowEffect } from "../../stream-flow.ts";
+import type { StreamFrame, StreamPayload } from "../../stream-frame.ts";
 import {
   type Conn,
   type ConnEvents,
   IGNORE_EVENTS,
   type Peer,
   type ReusableStream,
-} from "./conn.ts";
+} from "../sockets/conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
 export class StreamConn implements Conn, ReusableStream, StreamReceiver {

@@ -2,7 +2,7 @@ import { silentLog } from "@skein/common/io/log";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
 import fc from "fast-check";
-import { parseRequestHeadText } from "../http/http-head.ts";
+import { parseRequestHeadText } from "../../http/http-head.ts";
 import type { PasswordResult } from "./password-thread.ts";
 import { type Admission, RequestGate } from "./request-gate.ts";
 

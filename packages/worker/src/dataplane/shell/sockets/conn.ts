@@ -3,7 +3,7 @@
  * implementations (`raw-tcp.ts`, `socket-tcp.ts`) pass the same contract tests.
  */
 import type { Socket } from "node:net";
-import type { ProxyAddress } from "../proxy-header.ts";
+import type { ProxyAddress } from "../../proxy-header.ts";
 
 /** Reads up to this size may be decoded as text. Most HTTP heads fit; more is cheaper as bytes. */
 const READ_TEXT_BYTES_MAX = 2 * 1024;
