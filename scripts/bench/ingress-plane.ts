@@ -12,6 +12,7 @@ import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import type { MessageToDataPlane } from "../../packages/worker/src/dataplane/protocol.ts";
 import { DataPlaneHost } from "../../packages/worker/src/dataplane/shell/dataplane-host.ts";
 import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
+import { PoolMonitor } from "../../packages/worker/src/pools/pool-monitor.ts";
 
 const [name = "", address = "", dataPort = "", directory = ""] = process.argv.slice(2);
 const identity = readNodeIdentity(directory);
@@ -27,6 +28,7 @@ const plane = new DataPlaneHost({
   clock,
   log: silentLog,
   metrics,
+  monitor: new PoolMonitor(),
   post: (message) => process.send?.(message),
   ended: () => process.exit(0),
 });

@@ -18,6 +18,7 @@ import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/cer
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
 import { later } from "@skein/common/time";
 import { DataPlaneHost } from "@skein/worker/dataplane/shell/dataplane-host";
+import { PoolMonitor } from "@skein/worker/pools/pool-monitor";
 import { expect } from "chai";
 import type {
   LocalTask,
@@ -115,6 +116,7 @@ export class TestNode {
       clock: { ...clock, now: () => later(clock.now(), this.#skippedMs) },
       log: { write: (_level: string, message: string) => void this.logged.add(message) },
       metrics,
+      monitor: new PoolMonitor(),
       post: (message: MessageFromDataPlane) => this.#posted(message),
     };
     this.extension =

@@ -27,6 +27,7 @@ import { DATA_PLANE_METRIC_HELP, DataPlaneHost } from "../dataplane/shell/datapl
 import type { ListenAddress, TcpBackend } from "../dataplane/shell/sockets/conn.ts";
 import { chooseTcpBackend } from "../dataplane/shell/sockets/raw-tcp.ts";
 import { ACCESS_LOG_DIRECTORY } from "../logs/log-files.ts";
+import { PoolMonitor } from "../pools/pool-monitor.ts";
 import { createPlaneExtension } from "./create-extension.ts";
 import { keepTicksFast } from "./keep-ticks-fast.ts";
 
@@ -73,7 +74,8 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   });
   const backend = chooseTcpBackend();
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
-  const deps = { config, network: relayNetwork, tcp, clock, log, metrics, post };
+  const monitor = new PoolMonitor();
+  const deps = { config, network: relayNetwork, tcp, clock, log, metrics, monitor, post };
   const directory = dirname(identityDirectory);
   const extension = createPlaneExtension({ ...deps, random, claim, directory });
   const plane = new DataPlaneHost({

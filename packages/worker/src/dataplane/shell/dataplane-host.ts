@@ -8,6 +8,7 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { LinkAcceptor, Listener, Network } from "@skein/common/io/network";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { MetricsRegistry } from "@skein/common/system/telemetry/metrics";
+import type { PoolMonitor } from "../../pools/pool-monitor.ts";
 import {
   DataPlane,
   type DataPlaneEffect,
@@ -57,6 +58,7 @@ export interface DataPlaneOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: MetricsRegistry;
+  readonly monitor: PoolMonitor;
   readonly post: (message: MessageFromDataPlane) => void;
   /** Called once everything is closed. */
   readonly ended: () => void;
