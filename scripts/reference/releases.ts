@@ -131,6 +131,7 @@ export const RELEASES: readonly Release[] = [
       "reports of data that an ended task left behind",
     ],
   },
+  { version: "0.16.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

@@ -64,6 +64,6 @@ export function anchorsIn(page: string): ReadonlySet<string> {
 }
 
 /** Keeps the line numbers. */
-function withoutCodeBlocks(text: string): string {
+export function withoutCodeBlocks(text: string): string {
   return text.replace(/```[\s\S]*?```/g, (block) => block.replace(/[^\n]/g, " "));
 }

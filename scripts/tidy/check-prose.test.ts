@@ -46,6 +46,14 @@ describe("tidy of page lengths", () => {
     expect(findLong(1501, TASKS)).to.deep.equal(TASKS);
   });
 
+  it("counts the words between examples, but none inside them", () => {
+    const example = "```console\n$ skein ls\nNAME\n```\n";
+    const check = (words: number) =>
+      checkLengths(new Map([["docs/guides/a.md", example + "word\n".repeat(words) + example]]));
+    expect(check(1500)).to.deep.equal([]);
+    expect(check(1501)).to.have.length(1);
+  });
+
   it("lets pages for look-up be longer", () => {
     const names = ["troubleshooting", "security", "versions"];
     const paths = names.map((name) => `docs/operations/${name}.md`);

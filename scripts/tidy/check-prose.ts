@@ -1,5 +1,6 @@
 /** Checks that pages stay short, and that they leave history to the pages that are for it. */
 import { compareVersions } from "../reference/releases.ts";
+import { withoutCodeBlocks } from "./check-pages.ts";
 import type { Finding } from "./finding.ts";
 
 /** The text of every page, by its path from the root. */
@@ -51,10 +52,10 @@ export function checkHistory(pages: Pages, versions: readonly string[]): readonl
     );
 }
 
-/** Counts words as `wc -w` does, with code and the bars of tables. */
+/** Counts words as `wc -w` does, with the bars of tables. Examples and their output are free. */
 export function checkLengths(pages: Pages): readonly Finding[] {
   return [...pages].flatMap(([path, text]) => {
-    const words = text.match(/\S+/g)?.length ?? 0;
+    const words = withoutCodeBlocks(text).match(/\S+/g)?.length ?? 0;
     if (!TASK_PAGE.test(path) || LONG_PAGES.includes(path) || words <= TASK_WORDS_MAX) return [];
     const advice = `${words} words, above ${TASK_WORDS_MAX}: move details to the reference`;
     return [{ path, line: 1, rule: "page-length", advice }];

@@ -43,6 +43,11 @@ export const RELEASE_0_14: Release = {
   commandVersion: 15,
   carriesPackets: true,
 };
+export const RELEASE_0_15: Release = {
+  commit: "2ba40aeef66f7eb956d93f1afac966fef6b055f4",
+  commandVersion: 16,
+  carriesPackets: true,
+};
 /** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
@@ -50,6 +55,7 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_2,
   RELEASE_0_9,
   RELEASE_0_14,
+  RELEASE_0_15,
 ];
 
 export interface BuiltRelease {
