@@ -12,13 +12,16 @@ import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import type { MessageToDataPlane } from "../../packages/worker/src/dataplane/protocol.ts";
 import { DataPlaneHost } from "../../packages/worker/src/dataplane/shell/dataplane-host.ts";
 import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
+import { BUFFER_BUDGET_BYTES_MAX } from "../../packages/worker/src/pools/buffer-allowance.ts";
 import { PoolMonitor } from "../../packages/worker/src/pools/pool-monitor.ts";
+import { BufferBudget } from "../../packages/worker/src/pools/shell/buffer-budget.ts";
 
 const [name = "", address = "", dataPort = "", directory = ""] = process.argv.slice(2);
 const identity = readNodeIdentity(directory);
 if (!identity.ok) throw new Error(identity.error.reason);
 const clock = systemClock();
 const metrics = createMetrics();
+const monitor = new PoolMonitor();
 const plane = new DataPlaneHost({
   config: { nodeId: nodeId(name), address, dataPort: Number(dataPort) },
   network: createTlsNetwork({ identity: identity.value, log: silentLog, metrics, clock }),
@@ -28,7 +31,8 @@ const plane = new DataPlaneHost({
   clock,
   log: silentLog,
   metrics,
-  monitor: new PoolMonitor(),
+  monitor,
+  buffers: new BufferBudget({ limit: BUFFER_BUDGET_BYTES_MAX, clock, monitor }),
   post: (message) => process.send?.(message),
   ended: () => process.exit(0),
 });

@@ -56,7 +56,6 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "rootless/frame-links",
     "rootless/frame-sender",
     "rootless/packet",
-    "rootless/send-window",
     "kernel/*",
   ],
   "worker/standalone": [

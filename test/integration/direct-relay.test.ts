@@ -4,10 +4,10 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { systemClock } from "@skein/common/system/system-clock";
+import type { StreamDialer } from "@skein/worker/dataplane/shell/streams/stream-dialer";
 import { expect } from "chai";
 import fc from "fast-check";
 import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
-import type { StreamDialer } from "../../packages/worker/src/dataplane/shell/streams/stream-dialer.ts";
 import {
   type DirectPlan,
   DirectRelay,
@@ -44,6 +44,7 @@ describe("the relay of direct connections", function () {
       at,
       plan,
       dialer,
+      charge: () => undefined,
       log,
       tcp: chooseTcpBackend(),
       clock: systemClock(),

@@ -28,6 +28,10 @@ export const METERED_SERVICES_MAX = 200;
 // Data plane: streams between nodes
 /** Bytes a spliced socket may queue before its source is paused. */
 export const SPLICE_QUEUE_BYTES_MAX = 256 * 1024;
+/** Bytes in flight in one direction of a stream: the memory that a slow reader can cost. */
+export const STREAM_WINDOW_BYTES = 512 * 1024;
+/** Streams from other nodes to the local tasks of one service. Further ones get `busy`. */
+export const RELAYED_STREAMS_MAX = 10_000;
 /** Size of the read buffer that all sockets of a thread share. */
 export const READ_BUFFER_BYTES = 64 * 1024;
 /** Clients of a UDP port, each with a socket. A new one evicts the longest idle. */

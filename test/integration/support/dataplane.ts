@@ -35,6 +35,8 @@ import type {
 import { chooseDnsPort } from "../../../packages/worker/src/dns/shell/port.ts";
 import { CONNECT_HEDGE_DELAY_MS } from "../../../packages/worker/src/limits.ts";
 import { createPlaneExtension } from "../../../packages/worker/src/planes/create-extension.ts";
+import { BUFFER_BUDGET_BYTES_MIN } from "../../../packages/worker/src/pools/buffer-allowance.ts";
+import { BufferBudget } from "../../../packages/worker/src/pools/shell/buffer-budget.ts";
 
 /** Derived from the pid, so that parallel runs do not collide. */
 export const NET = `127.${120 + (process.pid % 100)}.${(process.pid >> 8) % 256}`;
@@ -82,6 +84,8 @@ export class TestNode {
   readonly messages: MessageFromDataPlane[] = [];
   readonly logged = new Set<string>();
   readonly extension: ReturnType<typeof createPlaneExtension> | undefined;
+  readonly monitor = new PoolMonitor();
+  readonly buffers: BufferBudget;
   readonly #plane: DataPlaneHost;
   readonly #network: TlsNetwork;
   /** The data plane has closed everything. */
@@ -109,6 +113,11 @@ export class TestNode {
     const clock = systemClock();
     const metrics = createMetrics();
     this.#network = createTlsNetwork({ identity, log: silentLog, metrics, clock });
+    this.buffers = new BufferBudget({
+      limit: BUFFER_BUDGET_BYTES_MIN,
+      clock,
+      monitor: this.monitor,
+    });
     const ports = {
       config: { nodeId: this.id, address: this.address, dataPort: DATA_PORT },
       network: this.#observe(this.#network),
@@ -116,7 +125,8 @@ export class TestNode {
       clock: { ...clock, now: () => later(clock.now(), this.#skippedMs) },
       log: { write: (_level: string, message: string) => void this.logged.add(message) },
       metrics,
-      monitor: new PoolMonitor(),
+      monitor: this.monitor,
+      buffers: this.buffers,
       post: (message: MessageFromDataPlane) => this.#posted(message),
     };
     this.extension =

@@ -4,7 +4,7 @@ import type { RouteBackend } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import type { DataPlaneEffect, DataPlaneInput } from "./dataplane.ts";
-import { DataPlane, RELAYED_STREAMS_MAX } from "./dataplane.ts";
+import { DataPlane } from "./dataplane.ts";
 import type { LocalTask } from "./protocol.ts";
 
 const SELF = nodeId("n2");
@@ -113,14 +113,6 @@ describe("data plane", () => {
       expect(effect).to.include({ kind: "refuse-stream", code });
     });
   }
-
-  it("bounds the streams it relays", () => {
-    const plane = new Plane();
-    for (let id = 0; id < RELAYED_STREAMS_MAX; id += 1) plane.stream(LOCAL, 3000, id + 10);
-    expect(plane.stream(LOCAL, 3000, 1)[0]).to.include({ kind: "refuse-stream", code: "busy" });
-    plane.step({ kind: "stream-closed", id: 10 });
-    expect(plane.stream(LOCAL, 3000, 2)[0]).to.include({ kind: "relay" });
-  });
 
   it("reports figures per service, and none of services that are gone", () => {
     const plane = new Plane();

@@ -11,7 +11,7 @@ import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import type { RouteBackend, ServiceRoute, Transport } from "@skein/common/model/routes";
-import { selectBackendsForPort } from "@skein/common/model/routes";
+import { listAddressedTasks, selectBackendsForPort } from "@skein/common/model/routes";
 import { earliest, type Instant } from "@skein/common/time";
 import { Balancer, type PortRoute } from "./balancer.ts";
 import {
@@ -28,9 +28,6 @@ import type { LocalTask, MessageToDataPlane } from "./protocol.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
 import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
 import type { StreamErrorCode } from "./stream-frame.ts";
-
-/** Streams from other nodes relayed to local tasks at once. Further ones get `busy`. */
-export const RELAYED_STREAMS_MAX = 10_000;
 
 export type DataPlaneInput =
   | MessageToDataPlane
@@ -169,6 +166,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       task.targetPorts.some((port) => this.#isServedElsewhere(task, port)),
   });
   #table: readonly ServiceRoute[] = [];
+  /** The service of each task in the table, by its id and its address. Built at the first use. */
+  #taskServices: ReadonlyMap<string, string> | undefined;
   #refusedStreams = 0;
 
   constructor(self: NodeId) {
@@ -255,6 +254,17 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return this.#balancer.openRequests(taskId);
   }
 
+  /** The service that a connection or a request would reach, or "". */
+  findService(port: number, request: ClientRequest["request"]): string {
+    return this.#balancer.find(port, request)?.serviceName ?? "";
+  }
+
+  /** `task` is an id or an address. A task that no table lists yet counts as its own service. */
+  findTaskService(task: string): string {
+    this.#taskServices ??= indexTaskServices(this.#table);
+    return this.#taskServices.get(dropFirstByte(task)) ?? task;
+  }
+
   /** Whether a task of this node may get another request on an open stream. */
   acceptsRequests(taskId: TaskId): boolean {
     return this.#prober.get(taskId)?.draining === false;
@@ -293,6 +303,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
 
   #routes(now: Instant, routes: readonly ServiceRoute[]): readonly DataPlaneEffect[] {
     this.#table = routes;
+    this.#taskServices = undefined;
     const published = this.#balancer.replace(routes, now);
     this.#counters.retain(new Set(routes.map((route) => route.name)));
     const loopback = indexLoopbackAddresses(this.#balancer.routes());
@@ -373,8 +384,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       return { code: "unreachable", reason: `${task.name} does not publish port ${request.port}` };
     }
     if (task.draining) return { code: "draining", reason: `${task.name} is about to stop` };
-    if (this.#relayed.size < RELAYED_STREAMS_MAX) return undefined;
-    return { code: "busy", reason: `too many open streams (limit ${RELAYED_STREAMS_MAX})` };
+    return undefined;
   }
 
   #countBytes(input: {
@@ -403,6 +413,21 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       localTasksInRotation: inRotation,
     };
   }
+}
+
+/** A task's overlay address and its loopback address differ only in that byte. */
+function dropFirstByte(address: string): string {
+  return address.replace(/^\d+\./, ".");
+}
+
+function indexTaskServices(table: readonly ServiceRoute[]): ReadonlyMap<string, string> {
+  const services = new Map<string, string>();
+  for (const route of table) {
+    for (const { taskId, address } of listAddressedTasks(route)) {
+      services.set(taskId, route.name).set(dropFirstByte(address), route.name);
+    }
+  }
+  return services;
 }
 
 function buildServingPlan(

@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
+import { STREAM_WINDOW_BYTES } from "../limits.ts";
 import {
   STREAM_CHUNK_BYTES_MAX,
   STREAM_FRAME_COST_BYTES,
-  STREAM_WINDOW_BYTES,
   StreamFlow,
   type StreamFlowEffect,
 } from "./stream-flow.ts";
@@ -15,17 +15,29 @@ describe("stream flow", () => {
   it("stops reading when the window is used up and goes on when the other side confirms", () => {
     const flow = new StreamFlow();
     const chunks = STREAM_WINDOW_BYTES / STREAM_CHUNK_BYTES_MAX;
-    for (let i = 1; i < chunks; i += 1)
+    for (let i = 0; i < chunks; i += 1) {
+      expect(flow.sendableBytes()).to.equal(STREAM_CHUNK_BYTES_MAX);
       expect(kinds(flow.read(CHUNK))).to.deep.equal(["send data"]);
-    expect(kinds(flow.read(CHUNK))).to.deep.equal(["send data", "pause"]);
+    }
+    expect(flow.sendableBytes()).to.equal(0);
     expect(kinds(flow.received({ kind: "window", bytes: 1 }))).to.deep.equal(["resume"]);
-    expect(kinds(flow.read(CHUNK))).to.deep.equal(["send data", "pause"]);
-    expect(kinds(flow.received({ kind: "window", bytes: 1 }))).to.deep.equal([]);
+    expect(flow.sendableBytes()).to.equal(STREAM_CHUNK_BYTES_MAX);
   });
 
-  it("splits what is longer than a chunk", () => {
-    const effects = new StreamFlow().read(new Uint8Array(2 * STREAM_CHUNK_BYTES_MAX + 1));
-    expect(kinds(effects)).to.deep.equal(["send data", "send data", "send data"]);
+  it("keeps to a narrow window, except for the last bytes before a reset", () => {
+    const flow = new StreamFlow();
+    flow.received({ kind: "limit", bytes: 16_384 });
+    expect(flow.sendableBytes()).to.equal(8192);
+    for (const _ of [1, 2]) flow.read(new Uint8Array(8192));
+    expect([flow.sendableBytes(), flow.sendableBytes(true)]).to.deep.equal([0, 65_536]);
+  });
+
+  it("confirms what was read when it narrows the window, or the sender would wait forever", () => {
+    const flow = new StreamFlow();
+    flow.received({ kind: "data", payload: CHUNK });
+    expect(flow.flushed(CHUNK.length)).to.deep.equal([]);
+    expect(kinds(flow.limit(16_384))).to.deep.equal(["send limit", "send window"]);
+    expect(flow.limit(16_384)).to.deep.equal([]);
   });
 
   it("confirms what the socket took, in quarters of a window", () => {
@@ -112,7 +124,7 @@ describe("stream flow", () => {
   });
 
   it("carries everything in order between two of them, whatever the sizes and delays", () => {
-    const sizes = fc.array(fc.integer({ min: 1, max: 100_000 }), { maxLength: 60 });
+    const sizes = fc.array(fc.integer({ min: 1, max: STREAM_CHUNK_BYTES_MAX }), { maxLength: 60 });
     fc.assert(
       fc.property(sizes, fc.array(fc.boolean(), { minLength: 1, maxLength: 20 }), (all, order) => {
         const total = all.reduce((sum, size) => sum + size, 0);
@@ -227,13 +239,11 @@ function transfer(
     number[],
   ] = [[...sizes], [], [], []];
   const ends = new Set<string>();
-  let paused = false;
   let ended = false;
   let total = 0;
   function sending(effects: readonly StreamFlowEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === "send") toReceiver.push(effect);
-      if (effect.kind === "pause" || effect.kind === "resume") paused = effect.kind === "pause";
       if (effect.kind === "finish") ends.add("sender");
       expect(effect.kind).to.not.equal("break");
     }
@@ -248,6 +258,7 @@ function transfer(
     }
   }
   function stepSender(): void {
+    const paused = sender.sendableBytes() === 0;
     const size = paused ? undefined : left.shift();
     if (size !== undefined) sending(sender.read(new Uint8Array(size)));
     else if (!paused && !ended) {

@@ -2,7 +2,7 @@
  * Flow control and lifecycle of one end of a stream, between a socket's bytes and the frames of a
  * shared link. A link gives its sender no back-pressure, so credit limits the bytes in flight. A
  * sender may have STREAM_WINDOW_BYTES unconfirmed, and the receiver confirms what its socket has
- * taken.
+ * taken. A receiver that is short of memory narrows the window with `limit`.
  *
  * Invariants:
  * S1. At most the window plus one read is unconfirmed, counting each frame's memory overhead. A
@@ -11,15 +11,14 @@
  *     of them comes, once.
  * S3. Order is kept: an end comes after all bytes of its half.
  * S4. The bytes that follow `reuse` are written only if `accepted` is the next frame back, other
- *     than `window`. After any other frame, the sender knows that none of them was written.
+ *     than `window` or `limit`. After any other, the sender knows that none of them was written.
  */
 import { assert } from "@skein/common/assert";
+import { STREAM_WINDOW_BYTES } from "../limits.ts";
 import type { StreamFrame, StreamPayload } from "./stream-frame.ts";
 
 /** Payload of one stream frame: short enough that no frame holds up another socket for long. */
 export const STREAM_CHUNK_BYTES_MAX = 64 * 1024;
-/** Bytes in flight in one direction of a stream: the memory that a slow reader can cost. */
-export const STREAM_WINDOW_BYTES = 512 * 1024;
 /** Window bytes charged per frame besides its payload, so that tiny frames cannot pile up. */
 export const STREAM_FRAME_COST_BYTES = 256;
 
@@ -30,7 +29,7 @@ export type StreamFlowEffect =
   | { readonly kind: "end-socket" }
   /** The peer wants a new socket for a request. Its bytes are held until `answerReuse`. */
   | { readonly kind: "reconnect" }
-  | { readonly kind: "pause" }
+  /** `sendableBytes` may have grown. */
   | { readonly kind: "resume" }
   /** Both halves are done: forget the stream, let the socket flush. */
   | { readonly kind: "finish" }
@@ -38,16 +37,17 @@ export type StreamFlowEffect =
   | { readonly kind: "break"; readonly reason: string };
 
 /** Confirming every quarter of a window needs few frames, and comes before credit runs out. */
-const CONFIRM_BYTES = STREAM_WINDOW_BYTES / 4;
+const CONFIRMS_PER_WINDOW = 4;
 const NO_EFFECTS: readonly StreamFlowEffect[] = [];
 const ACCEPTED: StreamFlowEffect = { kind: "send", frame: { kind: "accepted" } };
 
 export class StreamFlow {
   /** Set with the `break` of a stream whose bytes after `reuse` were certainly not written (S4). */
   isUnsent = false;
-  /** Bytes that may still be sent. A large read can make this negative. */
-  #credit = STREAM_WINDOW_BYTES;
-  #paused = false;
+  /** Sent bytes that the peer has not confirmed. One frame may exceed the window. */
+  #inFlight = 0;
+  #sendWindow = STREAM_WINDOW_BYTES;
+  #receiveWindow = STREAM_WINDOW_BYTES;
   /** Bytes received but not confirmed, and how many of them the socket has taken. */
   #unconfirmed = 0;
   #flushed = 0;
@@ -63,23 +63,30 @@ export class StreamFlow {
   /** The peer's `reuse` that has no answer yet, and the bytes that have followed it. */
   #held: { readonly bytes: number; readonly payloads: StreamPayload[] } | undefined;
 
+  /**
+   * The largest payload that `read` takes now. The last bytes before a reset cannot wait for the
+   * reader, so they ignore a narrow window.
+   */
+  sendableBytes(isLast = false): number {
+    const window = isLast ? STREAM_WINDOW_BYTES : this.#sendWindow;
+    return this.#inFlight < window ? Math.min(Math.ceil(window / 2), STREAM_CHUNK_BYTES_MAX) : 0;
+  }
+
+  /** Sets the window for the peer's bytes. The peer must know the frame `limit`. */
+  limit(bytes: number): readonly StreamFlowEffect[] {
+    if (this.#over || this.#gotEnd || bytes === this.#receiveWindow) return NO_EFFECTS;
+    this.#receiveWindow = bytes;
+    return [{ kind: "send", frame: { kind: "limit", bytes } }, ...this.#confirmIfDue()];
+  }
+
   /** The socket gave bytes. */
   read(payload: StreamPayload): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
     assert(!this.#sentEnd, "bytes after the end of the socket");
     this.#sentBytes = (this.#sentBytes + payload.length) >>> 0;
+    this.#inFlight += frameCost(payload.length);
     const effects = this.#beginSending();
-    for (let at = 0; at < payload.length; at += STREAM_CHUNK_BYTES_MAX) {
-      const end = at + STREAM_CHUNK_BYTES_MAX;
-      const chunk =
-        typeof payload === "string" ? payload.slice(at, end) : payload.subarray(at, end);
-      effects.push({ kind: "send", frame: { kind: "data", payload: chunk } });
-      this.#credit -= frameCost(chunk.length);
-    }
-    if (this.#credit <= 0 && !this.#paused) {
-      this.#paused = true;
-      effects.push({ kind: "pause" });
-    }
+    effects.push({ kind: "send", frame: { kind: "data", payload } });
     return effects;
   }
 
@@ -115,7 +122,11 @@ export class StreamFlow {
     if (this.#over) return NO_EFFECTS;
     this.#flushed += frameCost(bytes);
     assert(this.#flushed <= this.#unconfirmed, `flushed ${this.#flushed} > ${this.#unconfirmed}`);
-    if (this.#flushed < CONFIRM_BYTES || this.#gotEnd) return NO_EFFECTS;
+    return this.#gotEnd ? NO_EFFECTS : this.#confirmIfDue();
+  }
+
+  #confirmIfDue(): readonly StreamFlowEffect[] {
+    if (this.#flushed < this.#receiveWindow / CONFIRMS_PER_WINDOW) return NO_EFFECTS;
     const frame: StreamFrame = { kind: "window", bytes: this.#flushed };
     this.#unconfirmed -= this.#flushed;
     this.#flushed = 0;
@@ -136,7 +147,8 @@ export class StreamFlow {
 
   received(frame: StreamFrame): readonly StreamFlowEffect[] {
     if (this.#over) return NO_EFFECTS;
-    if (this.#awaitsAccepted && frame.kind !== "window") return this.#reuseAnswered(frame);
+    const isCredit = frame.kind === "window" || frame.kind === "limit";
+    if (this.#awaitsAccepted && !isCredit) return this.#reuseAnswered(frame);
     switch (frame.kind) {
       case "data":
         return this.#data(frame.payload);
@@ -144,6 +156,8 @@ export class StreamFlow {
         return this.#end();
       case "window":
         return this.#confirmed(frame.bytes);
+      case "limit":
+        return this.#limited(frame.bytes);
       case "reset":
         return this.#break("reset by peer");
       case "reuse":
@@ -193,11 +207,13 @@ export class StreamFlow {
   }
 
   #confirmed(bytes: number): readonly StreamFlowEffect[] {
-    this.#credit += bytes;
-    if (this.#credit > STREAM_WINDOW_BYTES)
-      return this.#violation("acknowledged more bytes than were sent");
-    if (!this.#paused || this.#credit <= 0) return NO_EFFECTS;
-    this.#paused = false;
+    this.#inFlight -= bytes;
+    if (this.#inFlight < 0) return this.#violation("acknowledged more bytes than were sent");
+    return [{ kind: "resume" }];
+  }
+
+  #limited(bytes: number): readonly StreamFlowEffect[] {
+    this.#sendWindow = Math.min(bytes, STREAM_WINDOW_BYTES);
     return [{ kind: "resume" }];
   }
 
@@ -215,6 +231,10 @@ export class StreamFlow {
     this.#over = true;
     return [{ kind: "break", reason }];
   }
+}
+
+export function slicePayload(payload: StreamPayload, start: number, end: number): StreamPayload {
+  return typeof payload === "string" ? payload.slice(start, end) : payload.subarray(start, end);
 }
 
 function frameCost(payloadBytes: number): number {

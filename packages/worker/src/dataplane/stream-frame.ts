@@ -35,10 +35,14 @@ export type StreamFrame =
   | { readonly kind: "reset" }
   /** Grants credit for this many more bytes on the stream. */
   | { readonly kind: "window"; readonly bytes: number }
+  /** Sets the stream's window, which begins at STREAM_WINDOW_BYTES and is never larger. */
+  | { readonly kind: "limit"; readonly bytes: number }
   /** Precedes a request that must not be sent twice. `bytes` have arrived so far, modulo 2^32. */
   | { readonly kind: "reuse"; readonly bytes: number }
   /** Acknowledges this many bytes for the whole link (stream 0). */
   | { readonly kind: "got"; readonly bytes: number }
+  /** Measure the link (stream 0, send-window.ts). */
+  | { readonly kind: "mark" | "hold" | "echo" }
   /** Liveness check between the two data planes (stream 0). */
   | { readonly kind: "ping" }
   | { readonly kind: "pong" }
@@ -65,6 +69,10 @@ export const STREAM_FRAME_KINDS = {
   batch: 11,
   requests: 12,
   reuse: 13,
+  limit: 14,
+  mark: 15,
+  hold: 16,
+  echo: 17,
 } as const;
 export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
@@ -104,6 +112,7 @@ function encodeBody(frame: StreamFrame): StreamPayload {
     case "requests":
       return encodeText(`${frame.count} ${frame.taskId}`);
     case "window":
+    case "limit":
     case "got":
     case "reuse":
       return u32(frame.bytes);
@@ -136,6 +145,14 @@ function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFr
       return decodeBytes("got", body);
     case STREAM_FRAME_KINDS.reuse:
       return decodeBytes("reuse", body);
+    case STREAM_FRAME_KINDS.limit:
+      return decodeBytes("limit", body);
+    case STREAM_FRAME_KINDS.mark:
+      return empty(body, { kind: "mark" });
+    case STREAM_FRAME_KINDS.hold:
+      return empty(body, { kind: "hold" });
+    case STREAM_FRAME_KINDS.echo:
+      return empty(body, { kind: "echo" });
     case STREAM_FRAME_KINDS.requests:
       return decodeRequests(body);
     default:
@@ -144,7 +161,7 @@ function decodeBody(kind: number | undefined, body: Uint8Array): Result<StreamFr
 }
 
 function decodeBytes(
-  kind: "window" | "got" | "reuse",
+  kind: "window" | "limit" | "got" | "reuse",
   body: Uint8Array,
 ): Result<StreamFrame, string> {
   if (body.length !== 4) return fail(`${kind} frame of ${body.length} bytes`);

@@ -61,10 +61,10 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
       }
       overlay?.configure(message);
     },
-    overlay: (dialer) => {
+    overlay: (dialer, charge) => {
       const dns = { address: findOwnAddress(config), port: chooseDnsPort() };
       const own = { node: config, self, address, plane, pool, dns };
-      overlay = new OverlayServices({ ...own, ...shared, dialer, broker, connector });
+      overlay = new OverlayServices({ ...own, ...shared, dialer, charge, broker, connector });
       return overlay;
     },
   };

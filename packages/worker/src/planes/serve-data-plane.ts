@@ -15,6 +15,7 @@ import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readHostKey } from "@skein/common/system/config/own-machine";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
+import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
 import { systemClock, watchEventLoopLag } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
@@ -27,7 +28,9 @@ import { DATA_PLANE_METRIC_HELP, DataPlaneHost } from "../dataplane/shell/datapl
 import type { ListenAddress, TcpBackend } from "../dataplane/shell/sockets/conn.ts";
 import { chooseTcpBackend } from "../dataplane/shell/sockets/raw-tcp.ts";
 import { ACCESS_LOG_DIRECTORY } from "../logs/log-files.ts";
+import { chooseBudgetBytes } from "../pools/buffer-allowance.ts";
 import { PoolMonitor } from "../pools/pool-monitor.ts";
+import { BufferBudget } from "../pools/shell/buffer-budget.ts";
 import { createPlaneExtension } from "./create-extension.ts";
 import { keepTicksFast } from "./keep-ticks-fast.ts";
 
@@ -75,7 +78,9 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const backend = chooseTcpBackend();
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const monitor = new PoolMonitor();
-  const deps = { config, network: relayNetwork, tcp, clock, log, metrics, monitor, post };
+  const limit = chooseBudgetBytes(readUsableMemoryBytes());
+  const buffers = new BufferBudget({ limit, clock, monitor });
+  const deps = { config, network: relayNetwork, tcp, clock, log, metrics, monitor, buffers, post };
   const directory = dirname(identityDirectory);
   const extension = createPlaneExtension({ ...deps, random, claim, directory });
   const plane = new DataPlaneHost({

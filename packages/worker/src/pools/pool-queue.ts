@@ -14,7 +14,12 @@ export interface QueueLimits {
   readonly waitingMax: number;
 }
 
-export class PoolQueue<Work> {
+export interface QueuedWork {
+  /** The places in the queue that it takes. Absent: one. */
+  readonly places?: number;
+}
+
+export class PoolQueue<Work extends QueuedWork> {
   readonly #pool: SharedPool;
   readonly #places: SharedPool;
   readonly #waitMsMax: number;
@@ -41,7 +46,7 @@ export class PoolQueue<Work> {
 
     const queue = this.#waiting.get(service) ?? new Map<Work, number>();
     this.#waiting.set(service, queue.set(work, now + this.#waitMsMax));
-    this.#places.take(service);
+    this.#places.take(service, work.places);
     return "waits";
   }
 
@@ -49,7 +54,7 @@ export class PoolQueue<Work> {
     const queue = this.#waiting.get(service);
     if (queue?.delete(work) !== true) return;
 
-    this.#places.release(service);
+    this.#places.release(service, work.places);
     if (queue.size === 0) this.#waiting.delete(service);
   }
 

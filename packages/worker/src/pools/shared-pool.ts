@@ -6,7 +6,8 @@
  * Invariants:
  * P1. Every service has room while all together hold less than the limit.
  * P2. If a service has room, so has every service that holds less.
- * P3. No service has room once all together hold an eighth more than the limit.
+ * P3. No service has room once all together hold an eighth more than the limit, unless
+ *     `freeMin` is set.
  */
 
 const SHARE_OF_FREE = 8;
@@ -16,10 +17,13 @@ export class SharedPool {
   readonly limit: number;
   /** Has no empty accounts. */
   readonly #accounts = new Map<string, number>();
+  readonly #freeMin: number;
   #used = 0;
 
-  constructor(limit: number) {
+  /** `freeMin` always counts as free. It is for a pool that admitted work can overdraw. */
+  constructor(limit: number, freeMin = 0) {
     this.limit = limit;
+    this.#freeMin = freeMin;
   }
 
   get used(): number {
@@ -32,9 +36,13 @@ export class SharedPool {
 
   hasRoom(service: string): boolean {
     if (this.#used < this.limit) return true; // P1
+    return this.held(service) < SHARE_OF_FREE * this.#free();
+  }
 
-    const free = this.limit + this.limit / SHARE_OF_FREE - this.#used;
-    return this.held(service) < SHARE_OF_FREE * free;
+  /** The part that the service holds of what the other services leave, from 0 to 1. */
+  share(service: string): number {
+    const held = this.held(service);
+    return held === 0 ? 0 : held / (held + this.#free());
   }
 
   /** Never fails. Call `hasRoom` before new work. */
@@ -56,5 +64,9 @@ export class SharedPool {
       if (largest === undefined || held > this.held(largest)) largest = service;
     }
     return largest;
+  }
+
+  #free(): number {
+    return Math.max(this.limit + this.limit / SHARE_OF_FREE - this.#used, this.#freeMin);
   }
 }

@@ -1,5 +1,6 @@
 /** Locates this process's Linux control groups (cgroups). */
 import { accessSync, constants, existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+import { totalmem } from "node:os";
 import { basename, dirname, join } from "node:path";
 
 const KINDS = ["", "cpu", "memory", "pids", "cpuset", "freezer"] as const;
@@ -26,6 +27,21 @@ export function findCgroupDirectory(kind: Kind, proc = "/proc/self"): string | u
   const directory = join(mount, basename(path) === AGENT_CGROUP ? dirname(path) : path);
   // A container may see its own group as the root of the mount.
   return existsSync(directory) ? directory : mount;
+}
+
+/** The machine's memory, or the lowest limit of this process's cgroup and those above it. */
+export function readUsableMemoryBytes(proc = "/proc/self"): number {
+  const own = findCgroupDirectory("memory", proc) ?? findCgroupDirectory("", proc) ?? "/";
+  let bytes = totalmem();
+
+  for (let group = own; group !== dirname(group); group = dirname(group)) {
+    for (const file of ["memory.limit_in_bytes", "memory.max", "memory.high"]) {
+      const path = join(group, file);
+      const limit = existsSync(path) ? Number(readFileSync(path, "utf8")) : 0;
+      if (limit > 0) bytes = Math.min(bytes, limit);
+    }
+  }
+  return bytes;
 }
 
 function mountPoint(kind: Kind, proc: string): string | undefined {

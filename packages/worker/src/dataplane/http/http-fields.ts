@@ -205,3 +205,9 @@ function parseOptions(value: string): readonly string[] {
     .split(",", CONNECTION_OPTIONS_MAX + 1)
     .map((option) => option.trim());
 }
+
+/** The body's length, or undefined if it is unknown until the body ends. */
+export function bodyBytes(framing: BodyFraming): number | undefined {
+  if (framing.kind === "none") return 0;
+  return framing.kind === "length" ? framing.bytes : undefined;
+}

@@ -3,6 +3,8 @@ import { getLabelDefault } from "@skein/common/model/labels/read";
 
 /** Size of a request's headers. Node.js cannot decode a single field that is larger than this. */
 export const HTTP2_HEAD_BYTES_MAX = 64 * 1024;
+/** Unread bytes of one request's body. The default of 64 KiB would slow uploads from far away. */
+export const HTTP2_STREAM_WINDOW_BYTES = 256 * 1024;
 
 /** Bodies that a node buffers while they arrive. Each costs 64 KiB, and may have a file. */
 export const HTTP_BUFFERED_BODIES_MAX = 4000;

@@ -9,6 +9,7 @@ import type { LinkAcceptor, Listener, Network } from "@skein/common/io/network";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { MetricsRegistry } from "@skein/common/system/telemetry/metrics";
 import type { PoolMonitor } from "../../pools/pool-monitor.ts";
+import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import {
   DataPlane,
   type DataPlaneEffect,
@@ -28,7 +29,7 @@ import { PortProbes } from "./probes/port-probes.ts";
 import type { TcpBackend } from "./sockets/conn.ts";
 import { dialUdp } from "./sockets/udp-conn.ts";
 import { StreamDialer } from "./streams/stream-dialer.ts";
-import { StreamServer } from "./streams/stream-server.ts";
+import { StreamServer, type StreamServerOptions } from "./streams/stream-server.ts";
 
 /** The old data plane serves its open connections this long, with routes that grow stale. */
 const RETIRED_DRAIN_MS = 60_000;
@@ -59,6 +60,7 @@ export interface DataPlaneOptions {
   readonly log: Log;
   readonly metrics: MetricsRegistry;
   readonly monitor: PoolMonitor;
+  readonly buffers: BufferBudget;
   readonly post: (message: MessageFromDataPlane) => void;
   /** Called once everything is closed. */
   readonly ended: () => void;
@@ -93,8 +95,9 @@ export class DataPlaneHost {
 
   constructor(options: DataPlaneOptions) {
     this.#options = options;
-    const { config, network, log, metrics, clock } = options;
+    const { config, network, log, metrics, clock, buffers } = options;
     const shared = {
+      buffers,
       nextId: (): number => {
         this.#lastId += 1;
         return this.#lastId;
@@ -128,16 +131,14 @@ export class DataPlaneHost {
     this.#ingress = new Ingress({
       address,
       bodyDirectory,
+      findService: (port, request) => plane.findService(port, request),
       reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),
       ...backends,
       ...files,
       ...shared,
       ...sharedCounter,
     });
-    const acceptsRequests = plane.acceptsRequests.bind(plane);
-    const findDirectTarget = (task: string) => this.#overlay?.findDirectTarget(task);
-    const tasks = { acceptsRequests, findDirectTarget };
-    this.#streams = new StreamServer({ tcp, connectUdp, clock, ...tasks, ...shared });
+    this.#streams = this.#createStreamServer({ tcp, connectUdp, ...shared });
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
       plane,
@@ -146,8 +147,22 @@ export class DataPlaneHost {
     );
     const changed = (hosts: readonly string[]): void => shared.submit({ kind: "addresses", hosts });
     this.#addresses = new ListenAddressWatcher({ ...options, changed });
-    this.#overlay = this.#extension.overlay?.(this.#dialer);
+    this.#overlay = this.#extension.overlay?.(this.#dialer, (conn, task) =>
+      conn.meter?.open(buffers, plane.findTaskService(task)),
+    );
     this.#listener = this.#listen();
+  }
+
+  #createStreamServer(
+    deps: Pick<StreamServerOptions, "tcp" | "connectUdp" | "nextId" | "submit">,
+  ): StreamServer {
+    return new StreamServer({
+      ...this.#options,
+      ...deps,
+      acceptsRequests: (task) => this.#plane.acceptsRequests(task),
+      findTaskService: (task) => this.#plane.findTaskService(task),
+      findDirectTarget: (task) => this.#overlay?.findDirectTarget(task),
+    });
   }
 
   handle(message: MessageToDataPlane): void {
@@ -283,6 +298,7 @@ export class DataPlaneHost {
 
   #report(effect: Extract<DataPlaneEffect, { kind: "report" }>): void {
     this.#metrics.report(effect.stats);
+    this.#options.metrics.gauge("skein_proxy_buffered_bytes", this.#options.buffers.gate.pool.used);
     const { openByTask } = effect.stats;
     const requests = this.#ingress.requestMetrics((task) => openByTask.get(task) ?? 0);
     const text = this.#options.metrics.text() + requests;
@@ -328,6 +344,7 @@ export const DATA_PLANE_METRIC_HELP: Readonly<Record<string, string>> = {
   skein_ingress_open: "Client connections by state.",
   skein_ingress_ejected_tasks: "Tasks that are tried last because they failed recently.",
   skein_ingress_silent_nodes: "Unresponsive nodes, whose tasks are tried last.",
+  skein_proxy_buffered_bytes: "Bytes that the proxy holds for slow readers and links.",
   skein_streams_relayed: "Streams from other nodes to tasks on this node.",
   skein_streams_refused_total: "Streams from other nodes that were rejected.",
   skein_dns_queries_total: "Queries to this node's DNS server, by outcome.",

@@ -5,7 +5,7 @@
 import type { LinkAcceptor } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import type { DnsClientMessage, MessageToDataPlane, OverlayOptionsMessage } from "../protocol.ts";
-import type { TcpBackend } from "./sockets/conn.ts";
+import type { Conn, TcpBackend } from "./sockets/conn.ts";
 import type { StreamDialer } from "./streams/stream-dialer.ts";
 
 /** Connects to tasks that run in a different network namespace from the node. */
@@ -16,6 +16,9 @@ export interface TaskConnector {
   readonly connectUdp: TcpBackend["connect"];
   close(): void;
 }
+
+/** Charges what a connection buffers to the service of a task, given by its id or its address. */
+export type ChargeToTask = (conn: Conn, task: string) => void;
 
 /** Names and virtual addresses of overlay networks. */
 export interface OverlayExtension {
@@ -40,5 +43,5 @@ export interface DataPlaneExtension {
   readonly connector?: TaskConnector | undefined;
   readonly configure?: (message: DnsClientMessage | OverlayOptionsMessage) => void;
   readonly frames?: TunnelExtension | undefined;
-  readonly overlay?: ((dialer: StreamDialer) => OverlayExtension) | undefined;
+  readonly overlay?: ((dialer: StreamDialer, charge: ChargeToTask) => OverlayExtension) | undefined;
 }

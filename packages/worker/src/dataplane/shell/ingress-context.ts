@@ -4,9 +4,11 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import type { Transport } from "@skein/common/model/routes";
+import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import type { ArraySetMember } from "../array-set.ts";
-import type { DataPlaneInput } from "../dataplane.ts";
+import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
+import type { ClientPacer } from "../http/client-pacer.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import type { OwnResponse } from "../http/http-rewrite.ts";
@@ -15,6 +17,7 @@ import type { RequestOrigin } from "../http/real-client.ts";
 import type { RequestEvidence } from "../http/request-evidence.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
+import type { AdmissionTicket, BufferAdmission } from "./buffer-admission.ts";
 import type { AccessLogs } from "./http/access-logs.ts";
 import type { BodyBuffers } from "./http/body-buffer.ts";
 import type { LoadShedder } from "./http/load-shedder.ts";
@@ -32,6 +35,8 @@ export interface IngressDeps {
   /** Opens a UDP connection to a task of this node. */
   readonly connectUdp: TcpBackend["connect"];
   readonly dialer: StreamDialer;
+  readonly buffers: BufferBudget;
+  readonly findService: DataPlane["findService"];
   readonly passwords: PasswordChecker;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -71,6 +76,8 @@ export interface ExchangeOwner {
   readonly server: ServerAddress;
   readonly peer: ProxyAddress;
   readonly heads: HeadReservation;
+  /** Shared by the streams of an HTTP/2 connection. */
+  readonly pacer: ClientPacer<AdmissionTicket> | undefined;
   /** Sets the service that the connection's bytes are counted for. */
   setService(service: string): void;
   /** The request's body has moved on, so the current timeout starts again. */
@@ -83,7 +90,7 @@ export interface ExchangeOwner {
   tunnel(upstream: Conn, early: Buffer): void;
 }
 
-type SharedDeps = "tcp" | "connectUdp" | "dialer";
+type SharedDeps = "tcp" | "connectUdp" | "dialer" | "buffers";
 
 /** What a client needs of the ingress. */
 export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
@@ -110,6 +117,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   isRetired(server: ServerAddress): boolean;
   readonly evidence: RequestEvidence;
   readonly shedder: LoadShedder;
+  readonly admission: BufferAdmission;
   readonly gate: RequestGate;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */

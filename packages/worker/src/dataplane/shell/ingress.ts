@@ -19,6 +19,7 @@ import { IdMap } from "../id-map.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
 import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
+import { BufferAdmission } from "./buffer-admission.ts";
 import { HttpConnection } from "./http/http-connection.ts";
 import { Http2Connection } from "./http/http2-connection.ts";
 import { LoadShedder, OVERLOADED } from "./http/load-shedder.ts";
@@ -108,6 +109,8 @@ export class Ingress {
         deps.metrics.count("skein_ingress_shed_requests_total", requests);
         this.policy.logAdvice(OVERLOADED, "");
       }),
+      buffers: deps.buffers,
+      admission: new BufferAdmission(deps),
       gate: new RequestGate(deps.log, deps.passwords),
       pool: this.#pool,
       sessions: this.#sessions,
@@ -282,6 +285,7 @@ export class Ingress {
     this.#timer = clock.after(untilTickMs(clock.now(), TICK_MS), () => {
       const now = clock.now();
       for (const client of this.#clients) client.tick(now);
+      this.#context.admission.tick();
       this.#evidence.tick(now);
       const failing = this.#failing.takeChange(now, this.#plan.services);
       if (failing !== undefined && !this.#isRetired) this.#deps.reportFailing(failing);

@@ -5,9 +5,10 @@
  * first. The protocol stays undecided until one side sends data.
  */
 
-import { SPLICE_QUEUE_BYTES_MAX, WITHDRAWN_IDLE_MS } from "../../limits.ts";
+import { HTTP_HEAD_FREE_BYTES, SPLICE_QUEUE_BYTES_MAX, WITHDRAWN_IDLE_MS } from "../../limits.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
+import { AdmissionTicket } from "./buffer-admission.ts";
 import { HttpConnection } from "./http/http-connection.ts";
 import type { IngressClient, IngressContext } from "./ingress-context.ts";
 import { mayReachTask } from "./passwords/request-gate.ts";
@@ -36,7 +37,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
   readonly #isTransparent: boolean;
   /** True while the client might still turn out to speak HTTP. */
   #sniffs: boolean;
-  #requested = false;
+  #ticket: AdmissionTicket | undefined;
   #early: Buffer = EMPTY;
   #earlyEnd = false;
   #upstream: ConnectedBackend | undefined;
@@ -55,8 +56,10 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.server = to.server;
     this.#sniffs = to.sniffs;
     this.#isTransparent = context.isTransparent("tcp", to.server.port);
-    const { tcp, dialer, submit } = context;
-    const deps = this.#isTransparent ? { tcp, dialer, client: conn.peer().address } : context;
+    const { tcp, dialer, buffers, submit } = context;
+    const deps = this.#isTransparent
+      ? { tcp, dialer, buffers, client: conn.peer().address }
+      : context;
     this.#attempts = new ConnectAttempts(deps, submit);
     this.#id = context.register(this);
     context.add(this);
@@ -144,17 +147,23 @@ export class TcpConnection implements BackendRequester, IngressClient {
   }
 
   #requestBackend(): void {
-    if (this.#requested) return;
-    this.#requested = true;
+    if (this.#ticket !== undefined) return;
     clearTimeout(this.#sniffTimer);
     const request = { kind: "asked", id: this.#id, publishedPort: this.server.port } as const;
-    if (!this.#context.choosesBySource()) return this.#context.submit(request);
-    this.#context.submit({ ...request, source: this.#peer().address });
+    const { admission, choosesBySource } = this.#context;
+    this.#ticket = new AdmissionTicket(admission, {
+      input: choosesBySource() ? { ...request, source: this.#peer().address } : request,
+      applicant: this,
+      meter: this.#conn.meter,
+      earlyBytes: this.#early.length,
+    });
+    this.#ticket.apply();
   }
 
   #onData(bytes: Buffer): void {
     this.#early = this.#early.length === 0 ? bytes : Buffer.concat([this.#early, bytes]);
-    if (this.#early.length > SPLICE_QUEUE_BYTES_MAX) this.#conn.pause();
+    const earlyMax = this.#sniffs ? SPLICE_QUEUE_BYTES_MAX : HTTP_HEAD_FREE_BYTES;
+    if (this.#early.length > earlyMax) this.#conn.pause();
     if (!this.#sniffs) return;
     const isHttp = looksLikeHttp(this.#early);
     if (isHttp === true) return this.#becomeHttp();
@@ -214,6 +223,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
     this.#attempts.abortAll();
     this.#context.remove(this);
     this.#context.forget(this.#id);
-    if (this.#requested) this.#context.submit({ kind: "closed", id: this.#id });
+    this.#ticket?.close();
+    if (this.#ticket !== undefined) this.#context.submit({ kind: "closed", id: this.#id });
   }
 }

@@ -163,9 +163,9 @@ class UdpSession implements BackendRequester, IngressClient {
     this.#context = context;
     this.#options = options;
     this.#usedAt = context.now();
-    const { connectUdp: connect, dialer, submit } = context;
+    const { connectUdp: connect, dialer, buffers, submit } = context;
     const client = context.isTransparent("udp", options.publishedPort) ? options.source : undefined;
-    const deps = { tcp: { connect }, dialer, transport: "udp", client } as const;
+    const deps = { tcp: { connect }, dialer, buffers, transport: "udp", client } as const;
     this.#attempts = new ConnectAttempts(deps, submit);
     this.#id = context.register(this);
     context.add(this);

@@ -6,6 +6,7 @@
 
 import type { TaskId } from "@skein/common/ids";
 import type { Transport } from "@skein/common/model/routes";
+import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import type { ConnectionEffect, ConnectTarget } from "../connections.ts";
 import type { DataPlaneInput } from "../dataplane.ts";
 import type { StreamFrame } from "../stream-frame.ts";
@@ -59,20 +60,24 @@ interface Attempt<Pooled> {
   conn: Conn | Pooled | undefined;
 }
 
+interface AttemptDeps extends UpstreamDeps {
+  readonly buffers: BufferBudget;
+}
+
 const NONE: readonly never[] = [];
 
 /**
  * The attempts of one connection or request to reach a backend. The state machine picks the winner.
  */
 export class ConnectAttempts<Pooled extends PooledConn = Conn> {
-  readonly #deps: UpstreamDeps;
+  readonly #deps: AttemptDeps;
   readonly #submit: (input: DataPlaneInput) => void;
   /**
    * An array, because there is nearly always one attempt. A Map per request would cost too much.
    */
   #attempts: readonly Attempt<Pooled>[] = NONE;
 
-  constructor(deps: UpstreamDeps, submit: (input: DataPlaneInput) => void) {
+  constructor(deps: AttemptDeps, submit: (input: DataPlaneInput) => void) {
     this.#deps = deps;
     this.#submit = submit;
   }
@@ -111,6 +116,7 @@ export class ConnectAttempts<Pooled extends PooledConn = Conn> {
         this.#drop(attempt);
         return this.#submit({ kind: "connect-failed", id, attempt });
       }
+      result.meter?.open(this.#deps.buffers, entry.connect.service);
       entry.conn = result;
       this.#connected(entry);
     });
@@ -218,14 +224,6 @@ class StreamDial implements PendingDial, StreamReceiver {
     }
     this.#hasRetried = true;
     this.#claim();
-  }
-
-  pauseSending(): void {
-    // There is nothing to pause: no data is sent until the peer accepts the stream.
-  }
-
-  resumeSending(): void {
-    // There is nothing to resume: no data is sent until the peer accepts the stream.
   }
 
   #claim(): void {

@@ -13,6 +13,7 @@ import { randomUUID } from "node:crypto";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { ConnectTarget } from "../../dataplane/connections.ts";
+import type { ChargeToTask } from "../../dataplane/shell/extension.ts";
 import type {
   Conn,
   PendingDial,
@@ -41,16 +42,23 @@ export interface DirectRelayOptions {
   readonly at: { readonly host: string; readonly port: number };
   readonly tcp: TcpBackend;
   readonly dialer: StreamDialer;
+  readonly charge: ChargeToTask;
   readonly clock: Clock;
   readonly log: Log;
   readonly plan: (address: string, port: number) => DirectPlan;
+}
+
+interface HeldDial {
+  readonly task: Conn;
+  readonly address: string;
+  readonly expiry: Timer;
 }
 
 export class DirectRelay {
   readonly #options: DirectRelayOptions;
   readonly #listener: TcpListener;
   readonly #clients = new Set<Conn>();
-  readonly #tickets = new Map<string, { readonly task: Conn; readonly expiry: Timer }>();
+  readonly #tickets = new Map<string, HeldDial>();
 
   constructor(options: DirectRelayOptions) {
     this.#options = options;
@@ -119,7 +127,7 @@ export class DirectRelay {
     };
     const settle: UpstreamCallback = (result) => {
       pending = undefined;
-      if (!("error" in result)) respond(`ticket ${this.#hold(result)}`);
+      if (!("error" in result)) respond(`ticket ${this.#hold(result, address)}`);
       else if (result.cause === "silent") pending = clock.after(OVERLAY_RETRY_MS, attempt);
       // A task runs on while its worker is dead, or has not adopted it yet.
       else if (result.cause === "absent") respond(`direct ${address}`);
@@ -130,10 +138,10 @@ export class DirectRelay {
     attempt();
   }
 
-  #hold(task: Conn): string {
+  #hold(task: Conn, address: string): string {
     const ticket = randomUUID();
     const expiry = this.#options.clock.after(CLIENT_TIMEOUT_MS, () => this.#take(ticket)?.reset());
-    this.#tickets.set(ticket, { task, expiry });
+    this.#tickets.set(ticket, { task, address, expiry });
     task.listen({ ...IGNORE_EVENTS, closed: () => this.#take(ticket) });
     return ticket;
   }
@@ -146,9 +154,11 @@ export class DirectRelay {
   }
 
   #claim(client: Conn, ticket: string, bytes: Buffer): void {
+    const address = this.#tickets.get(ticket)?.address ?? "";
     const task = this.#take(ticket);
     if (task === undefined) return client.reset();
 
+    for (const conn of [client, task]) this.#options.charge(conn, address);
     const onClosed = (): void => void this.#clients.delete(client);
     splice(client, task, { fromA: { bytes, ended: false }, onClosed });
   }

@@ -18,6 +18,7 @@ import type {
   MessageToDataPlane,
   OverlayOptionsMessage,
 } from "../../dataplane/protocol.ts";
+import type { ChargeToTask } from "../../dataplane/shell/extension.ts";
 import type { Conn, TcpBackend } from "../../dataplane/shell/sockets/conn.ts";
 import type { StreamDialer } from "../../dataplane/shell/streams/stream-dialer.ts";
 import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
@@ -46,6 +47,7 @@ export interface OverlayOptions extends Pick<SharedNetworkOptions, "node" | "dir
   readonly plane: PlaneName;
   readonly tcp: TcpBackend;
   readonly dialer: StreamDialer;
+  readonly charge: ChargeToTask;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -10,6 +10,7 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { RouteBackend } from "@skein/common/model/routes";
 import { untilTickMs } from "@skein/common/time";
+import type { ChargeToTask } from "../../dataplane/shell/extension.ts";
 import { SocketTables } from "../../dataplane/shell/probes/proc-sockets.ts";
 import type {
   Conn,
@@ -37,6 +38,7 @@ export interface VipServerOptions {
   readonly log: Log;
   readonly tcp: TcpBackend;
   readonly dialer: StreamDialer;
+  readonly charge: ChargeToTask;
   readonly next: (key: string, tried: ReadonlySet<TaskId>) => RouteBackend | undefined;
   /** The address of a task of this node. Undefined if the task is gone or draining. */
   readonly local: (taskId: TaskId) => string | undefined;
@@ -212,6 +214,7 @@ class VipClient {
       this.#dials.delete(backend.taskId);
       if ("error" in result) return this.#attempt();
       this.#cancelDials();
+      for (const conn of [this.#conn, result]) this.#options.charge(conn, backend.taskId);
       splice(this.#conn, result, { onClosed: () => this.#end() });
     });
     this.#dials.set(backend.taskId, dial);

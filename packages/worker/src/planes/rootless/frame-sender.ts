@@ -1,8 +1,8 @@
 /** Sends frames on an open link as its window allows, and queues the others by flow. */
 import type { Link } from "@skein/common/io/network";
+import { SendWindow } from "../../dataplane/send-window.ts";
 import { FlowQueue } from "./flow-queue.ts";
 import { hashFlow } from "./packet.ts";
-import { SendWindow } from "./send-window.ts";
 
 /** Bytes queued in a link that has no window. More frames are dropped, which slows senders. */
 export const FRAMES_QUEUE_BYTES_MAX = 2 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Starts, delays or refuses new work, as a shared pool and its queue decide. */
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { PoolMonitor, PoolName } from "../pool-monitor.ts";
-import { PoolQueue, type QueueLimits } from "../pool-queue.ts";
+import { PoolQueue, type QueuedWork, type QueueLimits } from "../pool-queue.ts";
 import { SharedPool } from "../shared-pool.ts";
 
 /** How often waiting work is checked for its deadline. */
@@ -10,7 +10,7 @@ const SWEEP_MS = 100;
 const LONG_DELAY_MS = 5000;
 
 /** Exactly one of the two is called, unless the work is cancelled. */
-export interface GatedWork {
+export interface GatedWork extends QueuedWork {
   /** Must take the work's share of `pool` before it returns. */
   admitted(): void;
   refused(): void;
@@ -19,6 +19,7 @@ export interface GatedWork {
 export interface PoolGateOptions extends QueueLimits {
   readonly name: PoolName;
   readonly limit: number;
+  readonly freeMin?: number;
   readonly clock: Clock;
   readonly monitor: PoolMonitor;
 }
@@ -33,8 +34,13 @@ export class PoolGate {
 
   constructor(options: PoolGateOptions) {
     this.#options = options;
-    this.pool = new SharedPool(options.limit);
+    this.pool = new SharedPool(options.limit, options.freeMin);
     this.#queue = new PoolQueue(this.pool, options);
+  }
+
+  /** True if `enter` would admit the service's work at once. */
+  admits(service: string): boolean {
+    return this.#queue.admits(service);
   }
 
   /** May call back before it returns. */

@@ -6,6 +6,7 @@
 
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import type { RequestHead } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -19,9 +20,11 @@ import {
   copyHeaders,
 } from "../../http/http2-headers.ts";
 import { selectOwnResponseHeaders, setHttp2Headers } from "../../http/label-rewrite.ts";
+import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
 import type { ConnectionEnds } from "../../ingress-policy.ts";
 import { encodeProxyHeader } from "../../proxy-header.ts";
+import { AdmissionTicket } from "../buffer-admission.ts";
 import type { IngressContext } from "../ingress-context.ts";
 import {
   type Admission,
@@ -42,6 +45,8 @@ import { TaskSession } from "./task-session.ts";
 
 /** Further tasks that are tried for one call. */
 const GRPC_RETRIES_MAX = 3;
+/** What a task may send for a client that does not read: the default window of HTTP/2. */
+const TASK_WINDOW_BYTES = 64 * 1024;
 const LOST = "the task closed the connection before responding";
 
 interface GrpcRequest extends ConnectionEnds {
@@ -56,6 +61,8 @@ export class GrpcCall implements BackendRequester {
   readonly #attempts: ConnectAttempts<TaskSession>;
   readonly #id: number;
   readonly #startedAt = performance.now();
+  readonly #meter = new BufferMeter();
+  #ticket: AdmissionTicket | undefined;
   #service = "";
   #admitted: AdmittedRequest | undefined;
   #connect: ConnectEffect | undefined;
@@ -122,7 +129,13 @@ export class GrpcCall implements BackendRequester {
     const { head, server } = this.#request;
     const source = this.#origin.client.address;
     const client = { request: head, source, cookies: head.fields.cookies, isChecked: true };
-    this.#context.submit({ kind: "asked", id: this.#id, publishedPort: server.port, ...client });
+    this.#ticket = new AdmissionTicket(this.#context.admission, {
+      input: { kind: "asked", id: this.#id, publishedPort: server.port, ...client },
+      applicant: this,
+      meter: this.#meter,
+      earlyBytes: HTTP2_STREAM_WINDOW_BYTES,
+    });
+    this.#ticket.apply();
   }
 
   connect(connect: ConnectEffect): void {
@@ -227,7 +240,10 @@ export class GrpcCall implements BackendRequester {
     if (this.#upstream !== upstream || !this.#client.writable) return;
     this.#bytesOut += bytes.length;
     this.#queuedBytes += bytes.length;
-    if (!this.#client.write(bytes, this.#written) && this.#trailers === undefined) upstream.pause();
+    if (this.#client.write(bytes, this.#written)) return;
+
+    this.#meter.set(this.#queuedBytes + TASK_WINDOW_BYTES);
+    if (this.#trailers === undefined) upstream.pause();
   }
 
   /** Node.js also calls back for the writes that a closed stream has dropped. */
@@ -235,6 +251,7 @@ export class GrpcCall implements BackendRequester {
     if (this.#client.closed) return;
     this.#queuedBytes = this.#client.writableLength;
     if (this.#queuedBytes > 0) return;
+    this.#meter.set(0);
     if (this.#isOver) this.#log();
     else this.#upstream?.resume();
   };
@@ -331,6 +348,7 @@ export class GrpcCall implements BackendRequester {
     this.#client.resume();
     this.#releaseTask(isReusable);
     this.#attempts.abortAll();
+    this.#ticket?.close();
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });
     if (this.#queuedBytes === 0) this.#log();
@@ -339,6 +357,7 @@ export class GrpcCall implements BackendRequester {
   #log(): void {
     if (this.#isLogged) return;
     this.#isLogged = true;
+    this.#meter.close();
     const context = this.#context;
     const [service, task] = [this.#service, this.#connect?.taskId ?? ""];
     const [bytesIn, bytesOut] = [this.#bytesIn, this.#bytesOut - this.#queuedBytes];

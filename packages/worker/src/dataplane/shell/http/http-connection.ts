@@ -35,6 +35,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   readonly peer: ProxyAddress;
   /** Held until the client has taken the response, which may repeat the request's head. */
   readonly heads: HeadReservation;
+  readonly pacer: ExchangeOwner["pacer"];
   #unread: Buffer = EMPTY;
   /** Holds `#unread` while it is a long part of a head. */
   #partial: HeadBuffer | undefined;
@@ -58,7 +59,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   /** `bytesWritten` at the last tick after the client's end. */
   #seenOut = 0;
 
-  constructor(context: IngressContext, conn: Conn, server: ServerAddress) {
+  constructor(
+    context: IngressContext,
+    conn: Conn,
+    server: ServerAddress,
+    pacer?: ExchangeOwner["pacer"],
+  ) {
+    this.pacer = pacer;
     this.context = context;
     this.conn = conn;
     this.server = server;

@@ -12,7 +12,7 @@
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
 import { stickyCookieValue } from "../../balancer.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
-import type { BodyFraming } from "../../http/http-fields.ts";
+import { bodyBytes } from "../../http/http-fields.ts";
 import type { RequestHead, ResponseHead } from "../../http/http-head.ts";
 import { parseResponseHead, parseResponseHeadText } from "../../http/http-head.ts";
 import {
@@ -31,10 +31,11 @@ import {
 } from "../../http/http-rewrite.ts";
 import { setBodyLength, setResponseHeaders } from "../../http/label-rewrite.ts";
 import { HeadBuffer } from "../../http/large-heads.ts";
-import { HTTP_BUFFERED_BODIES_MAX } from "../../http/limits.ts";
+import { HTTP_BUFFERED_BODIES_MAX, HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
 import { encodeProxyHeader } from "../../proxy-header.ts";
+import { AdmissionTicket } from "../buffer-admission.ts";
 import type { ExchangeOwner } from "../ingress-context.ts";
 import {
   type Admission,
@@ -92,6 +93,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #buffer: BodyBuffer | undefined;
   /** The client waits for the task or the disk. */
   #isPaused = false;
+  #ticket: AdmissionTicket | undefined;
   #connect: ConnectEffect | undefined;
   #upstream: Conn | undefined;
   #responseBytes: Buffer = EMPTY;
@@ -140,10 +142,11 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   }
 
   #requestBackend(): void {
-    const { context, server } = this.#owner;
+    const { context, server, conn, pacer } = this.#owner;
     const { host, target, fields, framing } = this.head;
     if (framing.kind !== "none" && this.#buffer === undefined && this.#maybeBuffer()) return;
-    context.submit({
+
+    const input = {
       kind: "asked",
       id: this.#id,
       publishedPort: server.port,
@@ -151,7 +154,19 @@ export class HttpExchange implements BackendRequester, ConnEvents {
       source: this.origin.client.address,
       cookies: fields.cookies,
       isChecked: !mayHideRequests(this.head),
+    } as const;
+    this.#ticket = new AdmissionTicket(context.admission, {
+      input,
+      applicant: this,
+      meter: conn.meter,
+      earlyBytes: Math.min(bodyBytes(framing) ?? Infinity, HTTP2_STREAM_WINDOW_BYTES),
+      pacer: framing.kind === "none" ? pacer : undefined,
     });
+    this.#ticket.apply();
+  }
+
+  restartTimeout(): void {
+    this.#owner.restartTimeout();
   }
 
   /** False if the request goes to a task now. It has passed the gate, which protects the disk. */
@@ -571,16 +586,11 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#dropUpstream();
     this.#attempts.abortAll();
     this.#buffer?.close();
+    this.#ticket?.close();
     const { context } = this.#owner;
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });
   }
-}
-
-/** The body's length, or undefined if it is unknown until the body ends. */
-function bodyBytes(framing: BodyFraming): number | undefined {
-  if (framing.kind === "none") return 0;
-  return framing.kind === "length" ? framing.bytes : undefined;
 }
 
 function writeBoth(conn: Conn, head: string, part: Buffer): boolean {

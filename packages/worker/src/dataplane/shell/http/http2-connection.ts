@@ -12,11 +12,17 @@ import {
 } from "node:http2";
 import type { TLSSocket } from "node:tls";
 import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../../limits.ts";
+import { ClientPacer } from "../../http/client-pacer.ts";
 import { parseRequestHeadText } from "../../http/http-head.ts";
 import { translateRequest } from "../../http/http2-headers.ts";
-import { HTTP_IDLE_MS, HTTP2_HEAD_BYTES_MAX } from "../../http/limits.ts";
+import {
+  HTTP_IDLE_MS,
+  HTTP2_HEAD_BYTES_MAX,
+  HTTP2_STREAM_WINDOW_BYTES,
+} from "../../http/limits.ts";
 import { getLingerMs } from "../../http/linger.ts";
 import type { ProxyAddress, ServerAddress } from "../../proxy-header.ts";
+import type { AdmissionTicket } from "../buffer-admission.ts";
 import type { IngressClient, IngressContext } from "../ingress-context.ts";
 import { toPeer } from "../sockets/conn.ts";
 import type { TcpHandle } from "../sockets/raw-tcp.ts";
@@ -27,8 +33,6 @@ import { OVERLOADED_HEADERS } from "./load-shedder.ts";
 
 /** Requests in progress on one connection. */
 const HTTP2_STREAMS_MAX = 128;
-/** Unread bytes of one request's body. The default of 64 KiB would slow uploads from far away. */
-const HTTP2_STREAM_WINDOW_BYTES = 256 * 1024;
 const HTTP2_CONNECTION_WINDOW_BYTES = 1024 * 1024;
 /** Bytes of one response that may wait for the client. With less, each read needs its own write. */
 const HTTP2_STREAM_QUEUE_BYTES_MAX = 128 * 1024;
@@ -51,6 +55,7 @@ export class Http2Connection implements IngressClient {
   readonly #session: ServerHttp2Session;
   readonly server: ServerAddress;
   readonly #peer: ProxyAddress;
+  readonly #pacer = new ClientPacer<AdmissionTicket>();
   /** Holds every stream whose response has not been sent in full. */
   #open: ServerHttp2Stream[] = [];
   #activeAt: number;
@@ -97,6 +102,7 @@ export class Http2Connection implements IngressClient {
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
     this.#readIfQuiet();
+    for (const ticket of this.#pacer.tick(now, () => this.#isLineFull())) ticket.resume();
     this.#open = this.#open.filter(isOpen);
     if (this.#open.length > 0) this.#activeAt = now;
     const overdueMs = now - this.#activeAt - this.#context.policy.idleTimeoutMs;
@@ -129,6 +135,12 @@ export class Http2Connection implements IngressClient {
     const { bytesWritten, writeQueueSize } = handle._parent;
     if (writeQueueSize === 0 && bytesWritten === this.#writtenBytes) handle.readStart();
     this.#writtenBytes = bytesWritten;
+  }
+
+  /** True if the client takes no more bytes of any response now. */
+  #isLineFull(): boolean {
+    const queuedBytes = this.#getHandle()?._parent.writeQueueSize ?? 0;
+    return queuedBytes > 0 || this.#session.state.remoteWindowSize === 0;
   }
 
   /** Null once the socket is destroyed. */
@@ -169,7 +181,7 @@ export class Http2Connection implements IngressClient {
     const share = HTTP2_QUEUE_SHARED_BYTES / this.#open.length;
     const queueBytesMax = Math.min(HTTP2_STREAM_QUEUE_BYTES_MAX, share);
     const conn = new Http2StreamConn(stream, request, { peer: this.#peer, queueBytesMax });
-    new HttpConnection(context, conn, this.server).startText(`${request.text}\r\n`);
+    new HttpConnection(context, conn, this.server, this.#pacer).startText(`${request.text}\r\n`);
   }
 
   /** gRPC clients read this status as UNAVAILABLE. */

@@ -7,9 +7,11 @@
  * trace for that write. This took a tenth of the time of a request.
  */
 import { constants, type ServerHttp2Stream } from "node:http2";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
 import { parseResponseHeadText, type ResponseHead } from "../../http/http-head.ts";
 import { type TranslatedRequest, translateResponse } from "../../http/http2-headers.ts";
+import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import type { ProxyAddress } from "../../proxy-header.ts";
 import { type Conn, type ConnEvents, IGNORE_EVENTS } from "../sockets/conn.ts";
 
@@ -30,6 +32,7 @@ interface StreamOptions {
 export class Http2StreamConn implements Conn {
   readonly isSecure = true;
   readonly isHttp2 = true;
+  readonly meter = new BufferMeter();
   bytesRead: number;
   /** Without the framing of chunks, which the client does not get. */
   bytesWritten = 0;
@@ -43,6 +46,8 @@ export class Http2StreamConn implements Conn {
   #body: HttpBodyReader | undefined;
   /** Bytes of the request's body that are still to come. */
   #unreadBytes: number;
+  /** What the client may send into the stream while it is paused. */
+  #pausedBytes = 0;
   #isOver = false;
 
   constructor(
@@ -76,10 +81,15 @@ export class Http2StreamConn implements Conn {
   }
 
   pause(): void {
-    if (!this.#isOver) this.#stream.pause();
+    if (this.#isOver) return;
+    this.#stream.pause();
+    this.#pausedBytes = Math.min(this.#unreadBytes, HTTP2_STREAM_WINDOW_BYTES);
+    this.#charge();
   }
 
   resume(): void {
+    this.#pausedBytes = 0;
+    this.#charge();
     if (this.#unreadBytes > 0) this.#stream.resume();
   }
 
@@ -94,7 +104,8 @@ export class Http2StreamConn implements Conn {
       this.queuedBytes += part.length;
       this.#stream.write(part, this.#written);
     });
-    return this.queuedBytes <= this.#queueBytesMax;
+    this.#charge();
+    return this.queuedBytes <= Math.min(this.#queueBytesMax, this.meter.allowance.queueBytes);
   }
 
   /** A head always arrives here, in one piece, at the start of the text. */
@@ -133,6 +144,10 @@ export class Http2StreamConn implements Conn {
     if (this.#stream.closed) this.#stream.destroy();
   }
 
+  #charge(): void {
+    this.meter.set(this.queuedBytes + this.#pausedBytes);
+  }
+
   #read(bytes: Buffer): void {
     if (bytes.length === 0 || this.#unreadBytes <= 0) return;
     this.bytesRead += bytes.length;
@@ -166,6 +181,7 @@ export class Http2StreamConn implements Conn {
     if (this.#stream.closed) return this.#releaseEnd();
     if (this.#isOver) return;
     this.queuedBytes = this.#stream.writableLength;
+    this.#charge();
     if (this.queuedBytes > 0) return;
     if (this.#stream.writableEnded) this.#close(undefined);
     else this.#events.drained();
@@ -201,6 +217,7 @@ export class Http2StreamConn implements Conn {
   #detach(): ConnEvents | undefined {
     if (this.#isOver) return undefined;
     this.#isOver = true;
+    this.meter.close();
     const events = this.#events;
     this.#events = IGNORE_EVENTS;
     return events;

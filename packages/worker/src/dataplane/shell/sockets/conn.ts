@@ -3,6 +3,7 @@
  * implementations (`raw-tcp.ts`, `socket-tcp.ts`) pass the same contract tests.
  */
 import type { Socket } from "node:net";
+import type { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import type { ProxyAddress } from "../../proxy-header.ts";
 
 /** Reads up to this size may be decoded as text. Most HTTP heads fit; more is cheaper as bytes. */
@@ -81,6 +82,8 @@ export interface Conn {
   readonly bytesWritten: number;
   /** Written bytes that the kernel has not taken yet. After `closed`, those that it never took. */
   readonly queuedBytes?: number;
+  /** Open it once the service is known. It closes with the connection. */
+  readonly meter?: BufferMeter | undefined;
 }
 
 /** What it takes to reuse a stream for a request that cannot be retried (stream-flow.ts, S4). */

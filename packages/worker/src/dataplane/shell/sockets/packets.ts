@@ -22,6 +22,10 @@ class PacketConn implements Conn, ConnEvents {
     stream.listen(this);
   }
 
+  get meter(): Conn["meter"] {
+    return this.#stream.meter;
+  }
+
   get bytesRead(): number {
     return this.#stream.bytesRead;
   }
@@ -43,7 +47,9 @@ class PacketConn implements Conn, ConnEvents {
   }
 
   write(bytes: Uint8Array): boolean {
-    if (this.#full) return true;
+    const { queuedBytes = 0, meter } = this.#stream;
+    if (this.#full && queuedBytes >= (meter?.allowance.queueBytes ?? 0)) return true;
+
     const packet = Buffer.allocUnsafe(LENGTH_BYTES + bytes.length);
     packet.writeUInt16BE(bytes.length);
     packet.set(bytes, LENGTH_BYTES);

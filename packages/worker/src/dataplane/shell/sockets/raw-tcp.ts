@@ -7,12 +7,8 @@
  */
 import { createServer, type Server, Socket, type SocketConstructorOpts } from "node:net";
 import { getSystemErrorName } from "node:util";
-import {
-  KEEP_ALIVE_AFTER_MS,
-  LISTEN_BACKLOG_MAX,
-  READ_BUFFER_BYTES,
-  SPLICE_QUEUE_BYTES_MAX,
-} from "../../../limits.ts";
+import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX, READ_BUFFER_BYTES } from "../../../limits.ts";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -210,6 +206,7 @@ export function interceptConnections(
 let lastReadHandle: TcpHandle | undefined;
 
 class RawConn implements Conn {
+  readonly meter = new BufferMeter();
   bytesRead = 0;
   bytesWritten = 0;
   queuedBytes = 0;
@@ -218,6 +215,7 @@ class RawConn implements Conn {
   readonly #deferred = new DeferredText((text) => this.#send(text));
   /** The buffer for the next read during a bulk transfer. Otherwise the shared buffer is used. */
   #bulk: Buffer | undefined;
+  #readBytes = READ_BUFFER_BYTES;
   #events: ConnEvents = IGNORE_EVENTS;
   #full = false;
   #begun = false;
@@ -249,7 +247,10 @@ class RawConn implements Conn {
   resume(): void {
     if (this.#reading || this.#closed || this.#gotEnd) return;
     this.#reading = true;
-    if (!this.#begun) this.#handle.useUserBuffer(this.#binding.shared);
+    if (!this.#begun) {
+      this.#readBytes = this.meter.chooseReadBytes(false);
+      this.#handle.useUserBuffer(this.#sharedPart());
+    }
     this.#begun = true;
     this.#handle.readStart();
   }
@@ -354,12 +355,21 @@ class RawConn implements Conn {
     lastReadHandle = this.#handle;
     this.bytesRead += count;
     const bulk = this.#bulk;
-    const { shared } = this.#binding;
-    const isBulk = count >= READ_BULK_BYTES && this.#events.borrowsData !== true;
-    this.#bulk = isBulk ? Buffer.allocUnsafeSlow(READ_BUFFER_BYTES) : undefined;
-    if (bulk === undefined) deliverSharedRead(this.#events, shared, count);
+    if (bulk === undefined) deliverSharedRead(this.#events, this.#binding.shared, count);
     else this.#events.data(bulk.subarray(0, count));
-    return this.#bulk === bulk ? undefined : (this.#bulk ?? shared);
+
+    const before = this.#readBytes;
+    this.#readBytes = this.meter.chooseReadBytes(count === before);
+    // A paused socket would hold its own buffer for as long as the other side stalls.
+    const isBulk = count >= READ_BULK_BYTES && this.#reading && this.#events.borrowsData !== true;
+    this.#bulk = isBulk ? Buffer.allocUnsafeSlow(this.#readBytes) : undefined;
+    if (this.#bulk === bulk && this.#readBytes === before) return undefined;
+    return this.#bulk ?? this.#sharedPart();
+  }
+
+  #sharedPart(): Buffer {
+    const { shared } = this.#binding;
+    return this.#readBytes === shared.length ? shared : shared.subarray(0, this.#readBytes);
   }
 
   #send(data: Uint8Array | string): boolean {
@@ -385,7 +395,8 @@ class RawConn implements Conn {
     request.handle = this.#handle;
     request.buffer = bytes;
     this.queuedBytes += bytes.length;
-    this.#full ||= this.queuedBytes > SPLICE_QUEUE_BYTES_MAX;
+    this.meter.set(this.queuedBytes);
+    this.#full ||= this.queuedBytes > this.meter.allowance.queueBytes;
     request.oncomplete = (status) => {
       if (this.#closed) return;
       if (status !== 0) {
@@ -394,8 +405,9 @@ class RawConn implements Conn {
         return this.#events.drained();
       }
       this.queuedBytes -= bytes.length;
+      this.meter.set(this.queuedBytes);
       if (this.#endRequested && this.queuedBytes === 0) this.#sendEnd();
-      if (this.#full && this.queuedBytes <= SPLICE_QUEUE_BYTES_MAX / 2) {
+      if (this.#full && this.queuedBytes <= this.meter.allowance.queueBytes / 2) {
         this.#full = false;
         this.#events.drained();
       }
@@ -416,6 +428,7 @@ class RawConn implements Conn {
   }
 
   #emitClosed(error: string | undefined): void {
+    this.meter.close();
     const events = this.#events;
     this.#events = IGNORE_EVENTS;
     events.closed(error);

@@ -1,10 +1,7 @@
 /** TCP over `net.Socket`: the fallback when raw handles are unavailable. */
 import { connect, createServer, type Socket } from "node:net";
-import {
-  KEEP_ALIVE_AFTER_MS,
-  LISTEN_BACKLOG_MAX,
-  SPLICE_QUEUE_BYTES_MAX,
-} from "../../../limits.ts";
+import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX } from "../../../limits.ts";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -51,6 +48,7 @@ export const socketTcp: TcpBackend = {
 };
 
 export class SocketConn implements Conn {
+  readonly meter = new BufferMeter();
   bytesWritten = 0;
   queuedBytes = 0;
   readonly #socket: Socket;
@@ -73,6 +71,7 @@ export class SocketConn implements Conn {
       this.#error = error.message;
     });
     socket.once("close", () => {
+      this.meter.close();
       const unread = socket.readableEnded ? undefined : "closed";
       const events = this.#events;
       this.#events = IGNORE_EVENTS;
@@ -133,12 +132,15 @@ export class SocketConn implements Conn {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
     this.bytesWritten += bytes.length;
     this.queuedBytes += bytes.length;
-    this.#socket.write(bytes, (error) => {
+    this.meter.set(this.queuedBytes);
+    const hasRoom = this.#socket.write(bytes, (error) => {
       if (error || this.#error || this.#socket.destroyed) return;
       this.queuedBytes -= bytes.length;
+      this.meter.set(this.queuedBytes);
       if (this.queuedBytes === 0) this.#events.flushed?.();
     });
-    return this.#socket.writableLength <= SPLICE_QUEUE_BYTES_MAX;
+    // The socket emits "drain" only if it has reported that it is full.
+    return hasRoom || this.#socket.writableLength <= this.meter.allowance.queueBytes;
   }
 
   writeText(text: string): boolean {

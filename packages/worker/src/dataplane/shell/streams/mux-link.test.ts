@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { clusterId, nodeId, taskId } from "@skein/common/ids";
 import type { Link } from "@skein/common/io/network";
+import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import { decodeStreamMessage } from "../../stream-batch.ts";
 import { decodeStreamFrame, encodeStreamFrame } from "../../stream-frame.ts";
@@ -22,7 +23,11 @@ async function open(events: Partial<MuxEvents> = {}) {
     resume: ignore,
     close: (reason) => expect.fail(reason),
   };
-  const mux = new MuxLink(link, { open: ignore, idle: ignore, alive: ignore, ...events });
+  const mux = new MuxLink(
+    link,
+    { now: () => instant(0) },
+    { open: ignore, idle: ignore, alive: ignore, ...events },
+  );
   const sent = () => nextTurn().then(() => messages.splice(0));
   return { mux, sent, announcement: await sent() };
 }
@@ -39,6 +44,7 @@ describe("MuxLink", () => {
     expect(mux.supportsReuse).to.equal(false);
     for (const bytes of announcement) mux.message(bytes);
     expect(mux.supportsReuse).to.equal(true);
+    await sent();
     const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
     expect((await sendTwo()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
   });

@@ -1,7 +1,12 @@
-/** Either end of a `/stream` link. Dispatches frames to streams and enforces the link's budget. */
+/**
+ * Either end of a `/stream` link. It dispatches frames to streams, and pulls data from them in turn
+ * while its window is open. All other frames are sent at once.
+ */
 import { type TaskId, taskId } from "@skein/common/ids";
+import type { Clock } from "@skein/common/io/clock";
 import type { Link } from "@skein/common/io/network";
-import { LinkFlowWindow } from "../../link-budget.ts";
+import { LinkTurns } from "../../link-turns.ts";
+import { LinkWindow } from "../../link-window.ts";
 import { decodeStreamMessage, StreamMessageWriter } from "../../stream-batch.ts";
 import { STREAM_HEAD_BYTES, type StreamFrame } from "../../stream-frame.ts";
 
@@ -9,9 +14,8 @@ import { STREAM_HEAD_BYTES, type StreamFrame } from "../../stream-frame.ts";
 export interface StreamReceiver {
   frame(frame: StreamFrame): void;
   linkClosed(reason: string): void;
-  /** The link's budget is used up: stop reading from the socket until `resumeSending` is called. */
-  pauseSending(): void;
-  resumeSending(): void;
+  /** The turn that `awaitTurn` asked for has come. */
+  takeTurn?(): void;
 }
 
 export interface MuxEvents {
@@ -29,12 +33,14 @@ export interface MuxEvents {
   requests?(task: TaskId, count: number): void;
 }
 
-/** What this end understands. 1: the frame `reuse`. */
-const STREAM_FEATURE_LEVEL = 1;
+/** What this end understands. 1: the frame `reuse`. 2: `limit` and marks. */
+const STREAM_FEATURE_LEVEL = 2;
 
 export class MuxLink {
   /** The other end has announced that it knows the frame `reuse`. */
   supportsReuse = false;
+  /** The same for `limit` and marks. */
+  supportsLimits = false;
   /** The other end has called `retire`. */
   isRetiring = false;
   /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
@@ -42,7 +48,10 @@ export class MuxLink {
   readonly #link: Link;
   readonly #events: MuxEvents;
   readonly #streams = new Map<number, StreamReceiver>();
-  readonly #budget = new LinkFlowWindow();
+  readonly #clock: Pick<Clock, "now">;
+  readonly #window = new LinkWindow();
+  readonly #turns = new LinkTurns<StreamReceiver>();
+  #isPulling = false;
   /** Callbacks that wait for the next frame, and whether a ping is outstanding. */
   #aliveWaiters: (() => void)[] = [];
   #isPingPending = false;
@@ -54,7 +63,8 @@ export class MuxLink {
   /** The stream of the latest `accepted`. */
   #marked: number | undefined;
 
-  constructor(link: Link, events: MuxEvents) {
+  constructor(link: Link, clock: Pick<Clock, "now">, events: MuxEvents) {
+    this.#clock = clock;
     this.#link = link;
     this.#events = events;
     // Announces that this end reads batches, and its level. Older nodes ignore both: no stream has
@@ -65,12 +75,16 @@ export class MuxLink {
 
   add(stream: number, receiver: StreamReceiver): void {
     this.#streams.set(stream, receiver);
-    if (this.#budget.isFull()) receiver.pauseSending();
   }
 
   /** Later frames for the stream are ignored. That is safe because numbers are never reused. */
   remove(stream: number): void {
-    if (this.#streams.delete(stream) && this.#streams.size === 0) this.#events.idle();
+    const receiver = this.#streams.get(stream);
+    if (receiver === undefined) return;
+
+    this.#streams.delete(stream);
+    this.#turns.delete(receiver);
+    if (this.#streams.size === 0) this.#events.idle();
   }
 
   has(stream: number): boolean {
@@ -81,12 +95,24 @@ export class MuxLink {
     return this.#streams.size;
   }
 
+  /** True if a stream may send one frame of data without waiting for a turn. */
+  isFree(): boolean {
+    return this.#window.isOpen && this.#turns.isEmpty();
+  }
+
+  /** May call `takeTurn` before it returns. */
+  awaitTurn(receiver: StreamReceiver, service: string, bytes: number): void {
+    this.#turns.add(receiver, service, bytes);
+    this.#pull();
+  }
+
   send(stream: number, frame: StreamFrame): void {
     this.#scheduleTurnEnd();
     this.#unsent.add(stream, frame);
-    if (frame.kind !== "data" || !this.#budget.sent(STREAM_HEAD_BYTES + frame.payload.length))
-      return;
-    for (const receiver of this.#streams.values()) receiver.pauseSending();
+    if (frame.kind !== "data") return;
+
+    this.#window.sent(STREAM_HEAD_BYTES + frame.payload.length);
+    this.#mark();
   }
 
   message(bytes: Uint8Array): void {
@@ -161,20 +187,44 @@ export class MuxLink {
     if (frame.kind === "data") this.#acknowledge(STREAM_HEAD_BYTES + frame.payload.length);
     else if (frame.kind === "accepted") this.#marked = stream;
     if (frame.kind === "open") this.#events.open(stream, frame, stream === this.#marked);
-    else if (frame.kind === "got") this.#onAck(frame.bytes);
-    else if (frame.kind === "ping") this.send(0, { kind: "pong" });
-    else if (frame.kind === "pong") this.#isPingPending = false;
-    else if (frame.kind === "requests") this.#events.requests?.(frame.taskId, frame.count);
     else if (stream === 0) this.#dispatchToLink(frame);
     else this.#streams.get(stream)?.frame(frame);
   }
 
   #dispatchToLink(frame: StreamFrame): void {
-    if (frame.kind === "end") this.#retiring();
-    else if (frame.kind === "accepted") this.#unsent.usesBatches = true;
-    else if (frame.kind === "window") this.supportsReuse = frame.bytes >= 1;
-    else if (frame.kind === "refused" && frame.code === "draining") {
-      this.#answerRequests(taskId(frame.reason));
+    switch (frame.kind) {
+      case "got":
+        this.#window.acknowledged(frame.bytes);
+        return this.#pull();
+      case "mark":
+      case "hold":
+        this.#window.isHeld = frame.kind === "hold";
+        this.send(0, { kind: "echo" });
+        return this.#pull();
+      case "echo":
+        this.#window.echoed(this.#clock.now());
+        this.#mark();
+        return this.#pull();
+      case "ping":
+        return this.send(0, { kind: "pong" });
+      case "pong":
+        this.#isPingPending = false;
+        return;
+      case "requests":
+        return this.#events.requests?.(frame.taskId, frame.count);
+      case "end":
+        return this.#retiring();
+      case "accepted":
+        this.#unsent.usesBatches = true;
+        return;
+      case "window":
+        this.supportsReuse = frame.bytes >= 1;
+        this.supportsLimits = frame.bytes >= 2;
+        return this.#mark();
+      case "refused":
+        return frame.code === "draining" ? this.#answerRequests(taskId(frame.reason)) : undefined;
+      default:
+        return;
     }
   }
 
@@ -206,15 +256,20 @@ export class MuxLink {
   }
 
   #acknowledge(bytes: number): void {
-    const arrived = this.#budget.arrived(bytes);
+    const arrived = this.#window.arrived(bytes);
     if (arrived !== undefined) this.send(0, { kind: "got", bytes: arrived });
   }
 
-  #onAck(bytes: number): void {
-    if (!this.#budget.acknowledged(bytes)) return;
-    for (const receiver of this.#streams.values()) {
-      // A resumed stream may use up the budget again.
-      if (!this.#budget.isFull()) receiver.resumeSending();
-    }
+  #mark(): void {
+    const kind = this.supportsLimits ? this.#window.nextMark(this.#clock.now()) : undefined;
+    if (kind !== undefined) this.send(0, { kind });
+  }
+
+  #pull(): void {
+    if (this.#isPulling || this.#isClosed) return;
+
+    this.#isPulling = true;
+    while (this.#window.isOpen && !this.#turns.isEmpty()) this.#turns.take()?.takeTurn?.();
+    this.#isPulling = false;
   }
 }

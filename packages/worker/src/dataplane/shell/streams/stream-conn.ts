@@ -1,12 +1,14 @@
 /**
- * An accepted stream as a `Conn`. It performs the effects that `StreamFlow` decides. Credit
- * replaces a socket's write queue: the connection is full while the stream has no credit or the
- * link's budget is used up.
+ * An accepted stream as a `Conn`. It performs the effects that `StreamFlow` decides. Written bytes
+ * wait here until the stream has credit and the link gives it a turn.
  *
- * A socket that feeds a stream is read into the thread's shared buffer, and copied once, into its
- * frame. V8 counts new buffers towards its next full collection, so one for each read is costly.
+ * A socket that feeds a stream is read into the thread's shared buffer, and copied into its frame
+ * if it need not wait. V8 counts new buffers towards its next full collection, so one for each
+ * read is costly.
  */
 import { unreachable } from "@skein/common/assert";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
+import { PayloadQueue } from "../../payload-queue.ts";
 import { StreamFlow, type StreamFlowEffect } from "../../stream-flow.ts";
 import type { StreamFrame, StreamPayload } from "../../stream-frame.ts";
 import {
@@ -18,8 +20,12 @@ import {
 } from "../sockets/conn.ts";
 import type { MuxLink, StreamReceiver } from "./mux-link.ts";
 
+/** Bytes that may wait for the link before the source is paused. Short writes need no pause. */
+const UNSENT_BYTES_MAX = 32 * 1024;
+
 export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   readonly copiesWrites = true;
+  readonly meter = new BufferMeter(() => this.#limitWindow());
   bytesRead = 0;
   bytesWritten = 0;
   /** Called when the peer wants to reuse the stream. It must lead to a call of `answerReuse`. */
@@ -29,13 +35,14 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   readonly #isToTask: boolean;
   readonly #flow = new StreamFlow();
   #events: ConnEvents = IGNORE_EVENTS;
-  /** Writing waits for the other side's reader, or for the link. */
-  #noCredit = false;
-  #isLinkFull = false;
+  readonly #unsent = new PayloadQueue();
+  /** An end or a reset follows the unsent bytes. */
+  #isEndDue = false;
+  #dueReset: string | undefined;
   #reportedFull = false;
   /** While reading is paused, `#unread` buffers at most one window. */
   #reading = false;
-  #unread: StreamPayload[] = [];
+  readonly #unread = new PayloadQueue();
   #endUnread = false;
   #over: { readonly error: string | undefined } | undefined;
   #closeEmitted = false;
@@ -53,7 +60,12 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   get reusable(): ReusableStream | undefined {
-    return this.#mux.supportsReuse && !this.#mux.isRetiring ? this : undefined;
+    const { supportsReuse, isRetiring } = this.#mux;
+    return supportsReuse && !isRetiring && this.#unsent.bytes === 0 ? this : undefined;
+  }
+
+  get queuedBytes(): number {
+    return this.#unsent.bytes;
   }
 
   reuse(): void {
@@ -61,7 +73,8 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   answerReuse(isAllowed: boolean): void {
-    this.#perform(this.#flow.answerReuse(isAllowed));
+    // Unsent bytes of the previous connection would pass for the response.
+    this.#perform(this.#flow.answerReuse(isAllowed && this.#unsent.bytes === 0));
   }
 
   isUnsent(): boolean {
@@ -74,7 +87,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
 
   /** True while the peer or the link takes no more bytes. */
   isFull(): boolean {
-    return this.#noCredit || this.#isLinkFull;
+    return this.#unsent.bytes > 0 || this.#flow.sendableBytes() === 0;
   }
 
   isSilent(): boolean {
@@ -93,6 +106,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
       if (bytes === undefined) break;
       this.#deliver(bytes);
     }
+    this.#charge();
     if (!this.#reading) return;
     if (this.#endUnread) {
       this.#endUnread = false;
@@ -102,11 +116,20 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   write(bytes: StreamPayload): boolean {
-    if (this.#over !== undefined) return true;
+    if (this.#over !== undefined || this.#isEndDue || bytes.length === 0) return true;
     this.bytesWritten += bytes.length;
-    this.#perform(this.#flow.read(bytes));
-    this.#reportedFull = this.isFull();
-    return !this.#reportedFull;
+
+    const fits = this.#unsent.bytes === 0 && bytes.length <= this.#flow.sendableBytes();
+    if (fits && this.#mux.isFree()) this.#perform(this.#flow.read(bytes));
+    else {
+      this.#unsent.push(typeof bytes === "string" ? bytes : Buffer.from(bytes));
+      this.#advance();
+    }
+
+    const unsentMax = Math.min(UNSENT_BYTES_MAX, this.meter.allowance.queueBytes);
+    const isFull = this.#unsent.bytes > unsentMax || this.#flow.sendableBytes() === 0;
+    this.#reportedFull ||= isFull;
+    return !isFull;
   }
 
   writeText(text: string): boolean {
@@ -114,7 +137,8 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   end(): void {
-    this.#perform(this.#flow.ended());
+    this.#isEndDue = true;
+    this.#advance();
   }
 
   destroy(): void {
@@ -141,19 +165,49 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.#perform(this.#flow.linkClosed(reason));
   }
 
-  pauseSending(): void {
-    this.#isLinkFull = true;
-  }
+  takeTurn(): void {
+    for (let left = this.#sendableBytes(); left > 0 && this.#sendableBytes() > 0; ) {
+      const payload = this.#unsent.shift(left);
+      if (payload === undefined) break;
+      left -= payload.length;
+      this.#perform(this.#flow.read(payload));
+    }
 
-  resumeSending(): void {
-    this.#isLinkFull = false;
+    this.#advance();
     this.#emitDrained();
   }
 
+  #sendableBytes(): number {
+    return this.#flow.sendableBytes(this.#dueReset !== undefined);
+  }
+
+  /** Asks for a turn, or sends what follows the last byte. A reset never waits for the reader. */
+  #advance(): void {
+    this.#charge();
+    const bytes = Math.min(this.#unsent.bytes, this.#sendableBytes());
+    if (bytes > 0) return this.#mux.awaitTurn(this, this.meter.service, bytes);
+
+    if (this.#isEndDue && this.#unsent.bytes === 0) this.#perform(this.#flow.ended());
+    if (this.#dueReset !== undefined) this.#perform(this.#flow.broken(this.#dueReset));
+  }
+
+  #charge(): void {
+    const bytes = this.#unsent.bytes + this.#unread.bytes;
+    if (bytes === 0 && this.#over !== undefined) this.meter.close();
+    else this.meter.set(bytes);
+  }
+
+  #limitWindow(): void {
+    if (this.#mux.supportsLimits) this.#perform(this.#flow.limit(this.meter.allowance.windowBytes));
+  }
+
+  /** The stream stays on its link until the reset is sent. */
   #break(reason: string): void {
-    this.#unread = [];
+    this.#unread.clear();
     this.#reading = true;
-    this.#perform(this.#flow.broken(reason));
+    this.#over ??= { error: reason };
+    this.#dueReset = reason;
+    this.#advance();
     this.#emitClosed();
   }
 
@@ -163,14 +217,14 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
    */
   #broken(reason: string): void {
     if (!this.#isToTask || this.#reportedFull) {
-      this.#unread = [];
+      this.#unread.clear();
       this.#reading = true;
     }
     this.#end(reason);
   }
 
   #emitDrained(): void {
-    if (!this.#reportedFull || this.isFull()) return;
+    if (!this.#reportedFull || this.isFull() || this.#over !== undefined) return;
     this.#reportedFull = false;
     this.#events.drained();
   }
@@ -188,12 +242,9 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
       case "end-socket":
         return this.#ended();
       case "reconnect":
-        return this.onReuse();
-      case "pause":
-        this.#noCredit = true;
-        return;
+        return this.#over === undefined ? this.onReuse() : this.answerReuse(false);
       case "resume":
-        this.#noCredit = false;
+        this.#advance();
         return this.#emitDrained();
       case "finish":
         return this.#end(undefined);
@@ -205,9 +256,12 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   #received(payload: StreamPayload): void {
+    if (this.#over !== undefined) return;
     this.bytesRead += payload.length;
-    if (this.#reading && this.#unread.length === 0) this.#deliver(payload);
-    else this.#unread.push(payload);
+    if (this.#reading && this.#unread.bytes === 0) return this.#deliver(payload);
+
+    this.#unread.push(payload);
+    this.#charge();
   }
 
   /** Delivered bytes count as consumed. A receiver that cannot take more calls `pause`. */
@@ -217,17 +271,20 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     } else if (this.#events.text?.(payload) !== true) {
       this.#events.data(Buffer.from(payload, "latin1"));
     }
+    this.#limitWindow();
     this.#perform(this.#flow.flushed(payload.length));
   }
 
   #ended(): void {
-    if (this.#reading && this.#unread.length === 0) this.#events.end();
+    if (this.#over !== undefined) return;
+    if (this.#reading && this.#unread.bytes === 0) this.#events.end();
     else this.#endUnread = true;
   }
 
   #end(error: string | undefined): void {
-    if (this.#over !== undefined) return;
-    this.#over = { error };
+    this.#over ??= { error };
+    this.#unsent.clear();
+    this.#charge();
     this.#mux.remove(this.#stream);
     this.#emitClosed();
   }
@@ -235,7 +292,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   /** Reports `closed` only after the last byte was delivered. */
   #emitClosed(): void {
     if (this.#over === undefined || this.#closeEmitted) return;
-    if (!this.#reading || this.#unread.length > 0) return;
+    if (!this.#reading || this.#unread.bytes > 0) return;
     this.#closeEmitted = true;
     this.#events.closed(this.#over.error);
   }

@@ -198,7 +198,7 @@ class DialledLink implements LinkReceiver {
   }
 
   opened(link: Link): void {
-    const mux = new MuxLink(link, {
+    const mux = new MuxLink(link, this.#clock, {
       // Only the side that dialled opens streams.
       open: () => link.close("protocol: a stream opened by the listening side"),
       idle: () => this.#startIdleTimer(),

@@ -4,9 +4,13 @@
  */
 import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
+import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
-import { CONNECT_HEDGE_DELAY_MS } from "../../../limits.ts";
-import { type DataPlaneEffect, type DataPlaneInput, RELAYED_STREAMS_MAX } from "../../dataplane.ts";
+import { CONNECT_HEDGE_DELAY_MS, RELAYED_STREAMS_MAX } from "../../../limits.ts";
+import type { PoolMonitor } from "../../../pools/pool-monitor.ts";
+import { SharedPool } from "../../../pools/shared-pool.ts";
+import type { BufferBudget } from "../../../pools/shell/buffer-budget.ts";
+import type { DataPlaneEffect, DataPlaneInput } from "../../dataplane.ts";
 import type { StreamErrorCode, StreamFrame } from "../../stream-frame.ts";
 import { toTaskAlias } from "../../task-alias.ts";
 import { type Conn, IGNORE_EVENTS, type PendingDial, type TcpBackend } from "../sockets/conn.ts";
@@ -21,6 +25,10 @@ export interface StreamServerOptions {
   readonly tcp: TcpBackend;
   readonly connectUdp: TcpBackend["connect"];
   readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly monitor: PoolMonitor;
+  readonly buffers: BufferBudget;
+  readonly findTaskService: (task: string) => string;
   readonly nextId: () => number;
   readonly submit: (input: DataPlaneInput) => void;
   /** False for a task that is draining or gone. */
@@ -36,6 +44,7 @@ export class StreamServer {
   readonly #options: StreamServerOptions;
   readonly #links = new Map<number, MuxLink>();
   readonly #streams = new Map<number, ServedStream>();
+  readonly #pool = new SharedPool(RELAYED_STREAMS_MAX);
   #isRefusing = false;
 
   constructor(options: StreamServerOptions) {
@@ -90,7 +99,7 @@ export class StreamServer {
   }
 
   #opened(id: number, link: Link): MuxLink {
-    const mux: MuxLink = new MuxLink(link, {
+    const mux: MuxLink = new MuxLink(link, this.#options.clock, {
       open: (stream, request, asProxy) => this.#open({ mux, link: id }, stream, request, asProxy),
       requests: (taskId, count) =>
         this.#options.submit({ kind: "link-requests", link: id, taskId, count }),
@@ -108,24 +117,46 @@ export class StreamServer {
     asProxy: boolean,
   ): void {
     if (mux.has(stream)) return mux.close("protocol: a stream opened twice");
-    if (this.#isRefusing) {
-      return mux.send(stream, { kind: "refused", code: "busy", reason: "the process is exiting" });
+    const { clock, buffers, metrics, findTaskService } = this.#options;
+    const service = findTaskService(taskId);
+    const reason = this.#checkRoom(service);
+    if (reason !== undefined) {
+      metrics.count("skein_streams_refused_total", 1);
+      return mux.send(stream, { kind: "refused", code: "busy", reason });
     }
+
     const id = this.#options.nextId();
     const ended = (): void => {
-      if (this.#streams.delete(id)) this.#options.submit({ kind: "stream-closed", id });
+      if (!this.#streams.delete(id)) return;
+      this.#pool.release(service);
+      this.#options.submit({ kind: "stream-closed", id });
     };
     const acceptsRequests = (): boolean => this.#options.acceptsRequests(taskId);
-    const { clock } = this.#options;
-    this.#streams.set(
-      id,
-      new ServedStream(mux, stream, { clock, ended, acceptsRequests, asProxy }),
-    );
+    const charge = (conn: Conn): void => conn.meter?.open(buffers, service);
+    const deps = { clock, ended, acceptsRequests, charge, asProxy };
+    this.#streams.set(id, new ServedStream(mux, stream, deps));
+    this.#pool.take(service);
 
-    const mayBeDirect = transport === "tcp" && this.#streams.size <= RELAYED_STREAMS_MAX;
-    const address = mayBeDirect ? this.#options.findDirectTarget(taskId) : undefined;
+    const address = transport === "tcp" ? this.#options.findDirectTarget(taskId) : undefined;
     if (address !== undefined) this.relay({ kind: "relay", id, address, port, transport });
     else this.#options.submit({ kind: "stream", id, link, taskId, port, transport });
+  }
+
+  /** Returns why a stream is refused. The other node holds its client, and tries again. */
+  #checkRoom(service: string): string | undefined {
+    const { clock, monitor, buffers } = this.#options;
+    if (this.#isRefusing) return "the process is exiting";
+
+    if (!this.#pool.hasRoom(service)) {
+      monitor.record(clock.now(), "streams", this.#pool);
+      return `${service} has too many open streams`;
+    }
+
+    if (!buffers.gate.pool.hasRoom(service)) {
+      monitor.record(clock.now(), "buffers", buffers.gate.pool);
+      return `${service} has used up its buffers`;
+    }
+    return undefined;
   }
 }
 
@@ -158,6 +189,7 @@ interface ServedStreamDeps {
   readonly clock: Clock;
   readonly ended: () => void;
   readonly acceptsRequests: () => boolean;
+  readonly charge: (conn: Conn) => void;
   /** The other node checks every header that the stream carries. */
   readonly asProxy: boolean;
 }
@@ -203,6 +235,8 @@ class ServedStream implements StreamReceiver {
 
   #splice(stream: Conn, task: Conn): void {
     this.#task = task;
+    this.#deps.charge(stream);
+    this.#deps.charge(task);
     splice(stream, task, { onClosed: this.#deps.ended });
   }
 
@@ -250,14 +284,6 @@ class ServedStream implements StreamReceiver {
   linkClosed(_reason: string): void {
     this.#dial?.cancel();
     if (!this.#over) this.#end();
-  }
-
-  pauseSending(): void {
-    // There is nothing to pause: no socket is read until the task accepts.
-  }
-
-  resumeSending(): void {
-    // There is nothing to resume: no socket is read until the task accepts.
   }
 
   #end(): void {

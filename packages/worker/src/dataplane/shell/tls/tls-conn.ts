@@ -8,7 +8,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
-import { SPLICE_QUEUE_BYTES_MAX } from "../../../limits.ts";
+import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -45,6 +45,7 @@ export function createTlsConn(
 
 export class TlsConn implements Conn {
   readonly isSecure = true;
+  readonly meter = new BufferMeter();
   bytesRead = 0;
   bytesWritten = 0;
   readonly #binding: TcpBinding;
@@ -161,6 +162,7 @@ export class TlsConn implements Conn {
     if (this.#reading && this.#early.length === 0)
       return deliverSharedRead(this.#events, shared, count);
     this.#early = Buffer.concat([this.#early, shared.subarray(0, count)]);
+    this.#charge();
     if (this.#early.length > TLS_EARLY_BYTES_MAX) this.#finish("more bytes than one read brings");
   }
 
@@ -168,11 +170,16 @@ export class TlsConn implements Conn {
     if (!this.#reading || this.#closed) return;
     const early = this.#early;
     this.#early = EMPTY;
+    this.#charge();
     if (early.length > 0) this.#events.data(early);
     // The receiver may have paused or closed meanwhile.
     if (!this.#reading || this.#closed) return;
     if (this.#gotEnd) this.#emitEnd();
     else this.#handle.readStart();
+  }
+
+  #charge(): void {
+    this.meter.set(this.queuedBytes + this.#early.length);
   }
 
   #emitEnd(): void {
@@ -193,7 +200,8 @@ export class TlsConn implements Conn {
       this.#waiting.push(data);
       this.#waitingBytes += data.length;
     }
-    this.#full ||= this.queuedBytes > SPLICE_QUEUE_BYTES_MAX;
+    this.#charge();
+    this.#full ||= this.queuedBytes > this.meter.allowance.queueBytes;
     return !this.#full;
   }
 
@@ -220,7 +228,8 @@ export class TlsConn implements Conn {
       this.#waitingBytes = 0;
       this.#send(concatParts(waiting));
     } else if (this.#endRequested) this.#sendEnd();
-    if (this.#full && this.#writing <= SPLICE_QUEUE_BYTES_MAX / 2) {
+    this.#charge();
+    if (this.#full && this.#writing <= this.meter.allowance.queueBytes / 2) {
       this.#full = false;
       this.#events.drained();
     }
@@ -242,6 +251,7 @@ export class TlsConn implements Conn {
   #finish(error: string | undefined): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.meter.close();
     this.#secured.destroy();
     const events = this.#events;
     this.#events = IGNORE_EVENTS;

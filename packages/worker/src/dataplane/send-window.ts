@@ -10,7 +10,7 @@
  *       two windows would drive each other up.
  */
 
-/** Admits two full frames, so that one travels while the other is confirmed. */
+/** Admits two full frames of the overlay, so that one travels while the other is confirmed. */
 const WINDOW_BYTES_MIN = 48 * 1024;
 /** Stays below the queue at which a link ends. */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
@@ -46,7 +46,8 @@ export class SendWindow {
   #sent = 0;
   #marked = 0;
   #confirmed: Pick<Mark, "at" | "sent"> = { at: 0, sent: 0 };
-  #bytes = WINDOW_BYTES_MIN;
+  readonly #bytesMin: number;
+  #bytes: number;
   /** The shortest round trip since the link was last emptied. */
   #base: { ms: number; readonly at: number } | undefined;
   #phase: "draining" | "measuring" | "sending" = "draining";
@@ -56,6 +57,11 @@ export class SendWindow {
   #wasFull = false;
   #receivedInRound = 0;
   #isPeerBusy = false;
+
+  constructor(bytesMin = WINDOW_BYTES_MIN) {
+    this.#bytesMin = bytesMin;
+    this.#bytes = bytesMin;
+  }
 
   get isEnforced(): boolean {
     return this.#base !== undefined;
@@ -120,7 +126,7 @@ export class SendWindow {
     const rate = mark.bytesAhead / Math.max(ms, mark.sendingMs);
     this.#rates[0] = Math.max(this.#rates[0] ?? 0, rate);
     const roundTripBytes = Math.max(...this.#rates) * (this.#base.ms + SLACK_MS);
-    this.#bytes = chooseWindowBytes(roundTripBytes, this.#isPeerBusy);
+    this.#bytes = Math.max(chooseWindowBytes(roundTripBytes, this.#isPeerBusy), this.#bytesMin);
   }
 
   #addMark(kind: MarkKind, now: number): MarkKind {
@@ -140,5 +146,5 @@ function chooseWindowBytes(roundTripBytes: number, isPeerBusy: boolean): number 
   // Echoes wait behind the frames of a busy peer, so the lower gain would starve this direction.
   const slow = isPeerBusy ? 0 : Math.min(roundTripBytes, SLOW_ROUND_TRIP_BYTES);
   const bytes = HEADROOM_BYTES + SLOW_GAIN * slow + WINDOW_GAIN * (roundTripBytes - slow);
-  return Math.min(Math.max(bytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
+  return Math.min(bytes, WINDOW_BYTES_MAX);
 }

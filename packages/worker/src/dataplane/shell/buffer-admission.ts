@@ -1,0 +1,150 @@
+/**
+ * Holds a new request or connection until its service has room for more buffers, and then until its
+ * own client can take the response. Only then does it ask for a task.
+ */
+
+import type { Clock } from "@skein/common/io/clock";
+import {
+  type BufferBudget,
+  type BufferMeter,
+  WAITING_BYTES,
+} from "../../pools/shell/buffer-budget.ts";
+import type { ClientRequest } from "../connections.ts";
+import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
+import type { ClientPacer } from "../http/client-pacer.ts";
+import type { BackendRequester } from "./upstream.ts";
+
+/** What a response to a slow HTTP/2 client may buffer. */
+const RESPONSE_BYTES = 256 * 1024;
+
+export interface Applicant extends Pick<BackendRequester, "reject"> {
+  /** It has waited, and now asks for a task. */
+  restartTimeout?(): void;
+}
+
+export interface Application {
+  readonly input: { readonly kind: "asked" } & ClientRequest;
+  readonly applicant: Applicant;
+  /** Counts what is buffered for the client. */
+  readonly meter: BufferMeter | undefined;
+  /** What the client can send while it waits. */
+  readonly earlyBytes: number;
+  readonly pacer?: ClientPacer<AdmissionTicket> | undefined;
+}
+
+export interface AdmissionDeps {
+  readonly buffers: BufferBudget;
+  readonly clock: Clock;
+  readonly findService: DataPlane["findService"];
+  readonly submit: (input: DataPlaneInput) => void;
+}
+
+/** A service's open HTTP/2 requests that began since the last tick. */
+interface Burst {
+  requests: number;
+}
+
+export class BufferAdmission {
+  readonly deps: AdmissionDeps;
+  readonly #bursts = new Map<string, Burst>();
+
+  constructor(deps: AdmissionDeps) {
+    this.deps = deps;
+  }
+
+  getBurst(service: string): Burst {
+    const burst = this.#bursts.get(service) ?? { requests: 0 };
+    if (burst.requests === 0) this.#bursts.set(service, burst);
+    return burst;
+  }
+
+  tick(): void {
+    this.#bursts.clear();
+  }
+}
+
+export class AdmissionTicket {
+  readonly #admission: BufferAdmission;
+  readonly #buffers: BufferBudget;
+  readonly #application: Application;
+  readonly #service: string;
+  #cancelWait: (() => void) | undefined;
+  /** Set while the pacer knows the request. */
+  #burst: Burst | undefined;
+  #isClosed = false;
+
+  constructor(admission: BufferAdmission, application: Application) {
+    const { publishedPort, request } = application.input;
+    this.#admission = admission;
+    this.#buffers = admission.deps.buffers;
+    this.#application = application;
+    this.#service = admission.deps.findService(publishedPort, request);
+  }
+
+  /** The applicant may get its task, or be rejected, before this returns. */
+  apply(): void {
+    if (this.#buffers.gate.admits(this.#service)) return this.#pace();
+
+    const { earlyBytes } = this.#application;
+    const reason = `the clients of ${this.#service} have used up this node's buffers`;
+    this.#cancelWait = this.#buffers.wait(this.#service, {
+      places: earlyBytes,
+      admitted: () => {
+        if (this.#maybeEndWait()) this.#pace();
+      },
+      refused: () => this.#reject(reason),
+    });
+  }
+
+  /** The pacer lets the request start after a wait. */
+  resume(): void {
+    if (this.#isClosed || !this.#maybeEndWait()) return;
+    this.#application.meter?.set(0);
+    this.#admission.deps.submit(this.#application.input);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#cancelWait?.();
+    if (this.#burst === undefined) return;
+
+    this.#burst.requests -= 1;
+    const started = this.#application.pacer?.remove(this.#admission.deps.clock.now(), this) ?? [];
+    // Deferred, because a client that has left closes its requests one by one.
+    for (const ticket of started) setImmediate(() => ticket.resume());
+  }
+
+  /** The request's password was checked for its service, so it must not reach another. */
+  #maybeEndWait(): boolean {
+    const { applicant, input } = this.#application;
+    if (this.#admission.deps.findService(input.publishedPort, input.request) !== this.#service) {
+      this.#reject("the route changed while the request waited");
+      return false;
+    }
+
+    applicant.restartTimeout?.();
+    return true;
+  }
+
+  #reject(reason: string): void {
+    const { applicant, input } = this.#application;
+    applicant.reject({ kind: "reject", id: input.id, code: "full", reason });
+  }
+
+  #pace(): void {
+    const { clock, submit } = this.#admission.deps;
+    const { meter, pacer, input } = this.#application;
+    meter?.open(this.#buffers, this.#service);
+    if (pacer === undefined) return submit(input);
+
+    // A burst can be admitted before the first of its responses is charged.
+    this.#burst = this.#admission.getBurst(this.#service);
+    this.#burst.requests += 1;
+    const isLargeBurst = this.#burst.requests * RESPONSE_BYTES > this.#buffers.gate.pool.limit;
+
+    const isPaced = isLargeBurst || this.#buffers.isShort(this.#service);
+    if (pacer.add(clock.now(), this, isPaced) === "starts") submit(input);
+    else meter?.set(WAITING_BYTES);
+  }
+}
