@@ -4,11 +4,11 @@ import { createServer, type RequestListener } from "node:http";
 import * as http2 from "node:http2";
 import type { Socket } from "node:net";
 import { connect } from "node:tls";
+import { serviceId } from "@skein/common/ids";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import { parseTrafficMetrics } from "@skein/common/model/traffic";
 import { expect } from "chai";
 import {
-  HTTP_QUEUE_SHORT,
   HTTP_QUEUE_WAIT_MS_MAX,
   HTTP2_HEAD_BYTES_MAX,
 } from "../../packages/worker/src/dataplane/http/limits.ts";
@@ -115,8 +115,15 @@ describe("ingress with HTTP/2", function () {
 
   const readTraffic = async () => parseTrafficMetrics(await node(0).scrape()).tasks[0];
 
-  it("sheds new requests while many have waited too long, and serves those", async () => {
+  it("sheds overdue requests, but none of another service on the port", async () => {
     await publish([httpTask((_request, response) => response.end("ok"))]);
+    const routes = ["/", "/shop"].map((path, at) => ({
+      ...routeTo(port, tasks),
+      serviceId: serviceId(`service${at}`),
+      name: `service-${at}`,
+      ingress: { ...DEFAULT_INGRESS, protocol: "http" as const, certificates: ["site"], path },
+    }));
+    node(0).send({ kind: "routes", routes });
     const url = `https://${node(0).address}:${port}`;
     const sessions = Array.from({ length: 8 }, () =>
       http2.connect(url, { rejectUnauthorized: false }),
@@ -127,20 +134,17 @@ describe("ingress with HTTP/2", function () {
     const flood = sessions.flatMap((session) =>
       Array.from({ length: 100 }, () => collect(session.request({ ":path": "/" }))),
     );
+    const others = sessions.map((session) => collect(session.request({ ":path": "/shop" })));
     await Promise.all(sessions.map((session) => new Promise((done) => session.ping(done))));
     node(0).skip(HTTP_QUEUE_WAIT_MS_MAX);
-    // On a slow machine, a part of the flood is shed instead of this one.
-    const outcomes = await Promise.all([...flood, send({ ":path": "/" })]);
-    const served = outcomes.filter(({ text }) => text === "ok").length;
-    const { headers = {} } = outcomes.find(({ text }) => text !== "ok") ?? {};
+    // The jump of the clock also times out the requests that are connecting to the task.
+    const isShed = ({ headers }: Outcome) => headers["skein-error"]?.includes("is overloaded");
+    const shed = (await Promise.all(flood)).filter(isShed);
+    expect((await Promise.all(others)).filter(isShed)).to.have.length(0);
     for (const session of sessions) session.close();
 
-    expect(headers).to.include({ ":status": 503, "retry-after": "1" });
-    expect(headers["skein-error"]).to.include("this node is overloaded");
-    expect(served).to.be.above(HTTP_QUEUE_SHORT);
-    expect(await node(0).scrape()).to.match(
-      new RegExp(`shed_requests_total\\S* ${801 - served}\n`),
-    );
+    expect(shed[0]?.headers).to.include({ ":status": 503, "retry-after": "1" });
+    expect(await node(0).scrape()).to.match(new RegExp(`shed_requests_total\\S* ${shed.length}\n`));
     expect((await send({ ":path": "/" })).text).to.equal("ok");
   });
 

@@ -105,12 +105,12 @@ describe("the ingress behind a proxy", () => {
     for (state.now of [0, 1, 59_999, 60_000]) {
       const { body, fields } = policy.explain(error, "web");
       expect(body).to.equal("503 Service Unavailable\n");
-      expect(fields).to.include("\r\nSkein-Error: no task of web is available. To forward");
+      expect(fields).to.include("\r\nSkein-Error: no task of web is available. Run");
     }
     expect(state.logged).to.equal(2);
     expect(create({ hasDetailedErrors: true }).policy.explain(error, "web").body).to.equal(
       "503 Service Unavailable: no task of web is available\nSent by Skein. " +
-        "To forward connections unchanged, set the service label skein.protocol=tcp.\n",
+        "Run `skein status` to see what the service lacks.\n",
     );
   });
 });

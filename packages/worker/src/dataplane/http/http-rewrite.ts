@@ -140,10 +140,11 @@ const REASONS: Readonly<Record<number, string>> = {
 };
 
 const TCP_HINT = "To forward connections unchanged, set the service label skein.protocol=tcp.";
-/** Each response names the label that changes it. */
+/** The usual remedy for each status. The others are about what the proxy cannot parse. */
 const HINTS: Readonly<Record<number, string>> = {
   404: "The service labels skein.http.host and skein.http.path select the service.",
   413: "The service label skein.http.buffer-body sets the limit.",
+  503: "Run `skein status` to see what the service lacks.",
   504: "To wait longer, set the service label skein.http.answer-within.",
 };
 

@@ -25,7 +25,5 @@ export const PROXY_HEADER_WITHIN_MS = 5000;
 
 /** Requests that wait for a busy node to start them. Each costs a few kilobytes, and its body. */
 export const HTTP_QUEUE_MAX = 10_000;
-/** A longer wait shows that the node is overloaded. */
-export const HTTP_QUEUE_WAIT_MS_MAX = 500;
-/** The queue of an overloaded node: enough to keep it busy. */
-export const HTTP_QUEUE_SHORT = 256;
+/** A request that has waited this long for the node's CPU is shed. */
+export const HTTP_QUEUE_WAIT_MS_MAX = 5000;

@@ -1,28 +1,36 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { HTTP_QUEUE_MAX, HTTP_QUEUE_SHORT } from "./limits.ts";
+import { HTTP_QUEUE_MAX, HTTP_QUEUE_WAIT_MS_MAX } from "./limits.ts";
 import { RequestQueue } from "./request-queue.ts";
+
+type Request = { id: number; at: number; service: string };
 
 /** A thread that serves 4,000 requests a second, and sheds five times as fast. */
 class Thread {
-  readonly queue = new RequestQueue<{ id: number; at: number }>();
-  readonly served: { id: number; at: number; waitMs: number }[] = [];
-  readonly shed: { id: number; at: number; waitMs: number }[] = [];
+  readonly queue = new RequestQueue<Request>();
+  readonly served: (Request & { waitMs: number })[] = [];
+  readonly shed: (Request & { waitMs: number })[] = [];
   now = 0;
   count = 0;
 
-  turn(arrivals: number, accepts = false) {
-    const at = this.now;
-    if (accepts) this.queue.accepted();
+  arrive(service: string, arrivals: number) {
     for (let left = arrivals; left > 0; left -= 1) {
-      const request = { id: this.count++, at };
-      if (this.queue.shedsNext(this.now)) this.finish("shed", request);
-      else if (this.queue.add(this.now, request) === "starts") this.finish("served", request);
+      const request = { id: this.count++, at: this.now, service };
+      if (this.queue.maybeStart()) this.finish("served", request);
+      else if (this.queue.maybeShed(service)) this.finish("shed", request);
+      else this.queue.add(this.now, service, request);
     }
-    for (const request of this.queue.endTurn(this.now)) this.finish("served", request);
   }
 
-  finish(how: "served" | "shed", request: { id: number; at: number }) {
+  turn(arrivals: number, accepts = false) {
+    if (accepts) this.queue.accepted();
+    this.arrive("blog", arrivals);
+    const { started, overdue } = this.queue.endTurn(this.now);
+    for (const request of started) this.finish("served", request);
+    for (const request of overdue) this.finish("shed", request);
+  }
+
+  finish(how: "served" | "shed", request: Request) {
     this[how].push({ ...request, waitMs: this.now - request.at });
     this.now += how === "served" ? 0.25 : 0.05;
   }
@@ -55,53 +63,66 @@ describe("the request queue", () => {
     expect(thread.shed).to.have.length(0);
   });
 
-  it("sheds nothing from a short queue after a pause (Q2)", () => {
-    const thread = new Thread();
-    thread.turn(HTTP_QUEUE_SHORT);
-    thread.now += 60_000;
-    thread.turn(100);
-    expect(thread.drain().shed).to.have.length(0);
-  });
+  for (const [pauseMs, sheds] of [
+    [700, false],
+    [4500, false],
+    [60_000, true],
+  ] as const) {
+    it(`sheds no request that busy clients send after a pause of ${pauseMs} ms (Q2)`, () => {
+      const thread = new Thread();
+      thread.turn(1000);
+      thread.now += pauseMs;
+      while (thread.now < pauseMs + 3000) thread.turn(1000 - thread.queue.places.used);
+      expect(thread.shed.length > 0).to.equal(sheds);
+      expect(thread.shed.filter(({ id }) => id >= 1000)).to.have.length(0);
+    });
+  }
 
-  it("responds quickly at twice its capacity, and recovers at once (Q3)", () => {
+  it("keeps serving at twice its capacity, and stops shedding when the load drops", () => {
     const thread = new Thread();
     thread.load(8000, 10_000);
-    const served = thread.served.filter(({ at }) => at > 5000);
-    expect(served.length / 5).to.be.above(2800);
-    expect(served.filter(({ waitMs }) => waitMs > 150)).to.have.length(0);
-    expect(thread.shed.filter(({ at, waitMs }) => at > 5000 && waitMs > 50)).to.have.length(0);
-
-    thread.load(3000, 11_200);
-    thread.turn(3000);
-    expect(thread.drain().shed.filter(({ at }) => at > 10_100)).to.have.length(0);
+    thread.load(3000, 12_000);
+    const { served, shed } = thread.drain();
+    expect(served.filter(({ at }) => at > 5000 && at < 10_000).length / 5).to.be.above(2800);
+    expect(shed.at(-1)?.at).to.be.closeTo(10_000, 100);
   });
 
-  it("bounds its length, and still serves a part of a flood", () => {
+  it("bounds its length", () => {
     const thread = new Thread();
-    thread.turn(10 * HTTP_QUEUE_MAX);
-    expect(thread.served.length).to.be.above(HTTP_QUEUE_SHORT);
-    expect(thread.drain().served.length).to.be.closeTo(HTTP_QUEUE_MAX, 100);
+    thread.turn(2 * HTTP_QUEUE_MAX);
+    expect(thread.drain().served.length).to.be.within(HTTP_QUEUE_MAX, HTTP_QUEUE_MAX + 100);
   });
 
-  it("counts connections that keep waiting in the kernel as overload", () => {
-    const thread = new Thread();
-    thread.turn(500, true);
-    while (thread.shed.length === 0 && thread.now < 5000) thread.turn(2, true);
-    expect(thread.now).to.be.closeTo(1000, 100);
-  });
-
-  it("starts requests in order, and starts or sheds each once (Q1)", () => {
-    const turns = fc.array(fc.tuple(fc.nat(600), fc.boolean(), fc.nat(1500)));
-    const property = fc.property(turns, (steps) => {
+  for (const accepts of [false, true]) {
+    it(`serves other services beside a flood on ${accepts ? "new" : "open"} connections (Q3)`, () => {
       const thread = new Thread();
-      for (const [arrivals, accepts, pauseMs] of steps) {
-        thread.turn(arrivals, accepts);
+      for (let turn = 0; thread.now < 8000; turn += 1) {
+        thread.arrive("blog", 200);
+        for (const service of turn % 4 === 0 ? ["shop", "wiki", "mail"] : [])
+          thread.arrive(service, 1);
+        thread.turn(0, accepts);
+      }
+      const { served, shed } = thread.drain();
+      expect([...new Set(shed.map(({ service }) => service))]).to.deep.equal(["blog"]);
+      expect(served.filter((it) => it.service !== "blog" && it.waitMs > 100)).to.have.length(0);
+    });
+  }
+
+  it("starts a service's requests in order, or sheds them when they are overdue (Q1, Q2)", () => {
+    const turn = fc.tuple(fc.nat(400), fc.nat(400), fc.boolean(), fc.nat(3000));
+    const property = fc.property(fc.array(turn, { maxLength: 10 }), (steps) => {
+      const thread = new Thread();
+      for (const [shop, blog, accepts, pauseMs] of steps) {
+        thread.arrive("shop", shop);
+        thread.turn(blog, accepts);
         thread.now += pauseMs;
       }
-      const { served, shed, count } = thread.drain();
-      expect(served.length + shed.length).to.equal(count);
+      const { served, shed, count, queue } = thread.drain();
+      expect([served.length + shed.length, queue.places.used]).to.deep.equal([count, 0]);
       expect(new Set([...served, ...shed].map(({ id }) => id)).size).to.equal(count);
-      expect(served.every(({ id }, at) => id > (served[at - 1]?.id ?? -1))).to.equal(true);
+      expect(shed.every(({ waitMs }) => waitMs > HTTP_QUEUE_WAIT_MS_MAX - 0.01)).to.equal(true);
+      const own = served.filter(({ service }) => service === "shop");
+      expect(own.every(({ id }, at) => id > (own[at - 1]?.id ?? -1))).to.equal(true);
     });
     fc.assert(property);
   });

@@ -132,6 +132,7 @@ export class DataPlaneHost {
       address,
       bodyDirectory,
       findService: (port, request) => plane.findService(port, request),
+      monitor: options.monitor,
       reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),
       ...backends,
       ...files,

@@ -1,5 +1,4 @@
 /** The interfaces between the ingress and the connections of its clients. */
-import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
@@ -20,7 +19,7 @@ import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { AdmissionTicket, BufferAdmission } from "./buffer-admission.ts";
 import type { AccessLogs } from "./http/access-logs.ts";
 import type { BodyBuffers } from "./http/body-buffer.ts";
-import type { LoadShedder } from "./http/load-shedder.ts";
+import type { LoadShedder, LoadShedderDeps } from "./http/load-shedder.ts";
 import type { TaskSession } from "./http/task-session.ts";
 import type { PasswordChecker } from "./passwords/password-thread.ts";
 import { RequestGate } from "./passwords/request-gate.ts";
@@ -28,7 +27,7 @@ import type { Conn, TcpBackend } from "./sockets/conn.ts";
 import type { StreamDialer } from "./streams/stream-dialer.ts";
 import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 
-export interface IngressDeps {
+export interface IngressDeps extends LoadShedderDeps {
   /** The node's own address. It stands for the sockets that the launcher hands over. */
   readonly address: string;
   readonly tcp: TcpBackend;
@@ -40,7 +39,6 @@ export interface IngressDeps {
   readonly passwords: PasswordChecker;
   readonly log: Log;
   readonly metrics: Metrics;
-  readonly clock: Clock;
   readonly accessLogs: AccessLogs;
   /** Where the bodies of requests are buffered. */
   readonly bodyDirectory: string;

@@ -105,7 +105,7 @@ export class Ingress {
       choosesBySource: () => this.#bySource,
       isRetired: (server) => this.#isRetired || server.withdrawn?.at !== undefined,
       evidence: this.#evidence,
-      shedder: new LoadShedder(deps.clock, (requests) => {
+      shedder: new LoadShedder(deps, (requests) => {
         deps.metrics.count("skein_ingress_shed_requests_total", requests);
         this.policy.logAdvice(OVERLOADED, "");
       }),

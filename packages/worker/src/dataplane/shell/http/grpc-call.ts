@@ -40,6 +40,7 @@ import {
   type RejectEffect,
 } from "../upstream.ts";
 import { isSentInFull } from "./http2-stream-conn.ts";
+import { OVERLOADED } from "./load-shedder.ts";
 import { RequestWatch } from "./request-watch.ts";
 import { TaskSession } from "./task-session.ts";
 
@@ -115,6 +116,12 @@ export class GrpcCall implements BackendRequester {
     if (!gate.covers(server.port)) return this.#requestBackend();
     const request = { port: server.port, head, client: this.#origin.client.address };
     gate.admit(request, (admission) => this.#admit(admission));
+  }
+
+  maybeShed(): boolean {
+    if (this.#isOver) return false;
+    this.#respond(OVERLOADED);
+    return true;
   }
 
   #admit(admission: Admission): void {

@@ -267,7 +267,8 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const parsed = parseRequestHead(bytes, this.#partial?.checkedBytes);
     if (parsed.kind === "bad") return this.#reject(parsed.status, parsed.reason);
     if (!this.heads.reserve("request", parsed.kind === "more" ? bytes.length : parsed.length)) {
-      return this.#reject(503, "too many requests with large headers are in progress");
+      const cause = "too many requests with large headers are in progress";
+      return this.#reject(503, cause, "Try again later.");
     }
     if (parsed.kind === "more") {
       this.#unread = bytes;
@@ -292,14 +293,13 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     // A failed health check would move all of this node's load to the next one.
     const { policy, shedder } = this.context;
     if (policy.isHealthCheck(head)) exchange.begin();
-    else if (this.conn.isHttp2 !== true && shedder.shedsNext()) exchange.shed();
-    else shedder.add(exchange);
+    else shedder.add(this.server.port, head, exchange);
   }
 
-  #reject(status: number, message: string): void {
+  #reject(status: number, message: string, remedy?: string): void {
     this.context.countBadRequest(status);
     this.#unread = EMPTY;
-    this.respond(buildErrorResponse(status, message));
+    this.respond(buildErrorResponse(status, message, remedy));
   }
 
   /** Half-closes and discards further input, so that the client can read the last response. */

@@ -6,6 +6,7 @@
  */
 
 import {
+  type IncomingHttpHeaders,
   performServerHandshake,
   type ServerHttp2Session,
   type ServerHttp2Stream,
@@ -86,7 +87,7 @@ export class Http2Connection implements IngressClient {
     this.#session.setLocalWindowSize(HTTP2_CONNECTION_WINDOW_BYTES);
     this.#session.on("error", () => this.shut());
     this.#session.on("stream", (stream, headers, _flags, raw: readonly string[] = []) =>
-      this.#begin(stream, headers[":path"] ?? "", raw),
+      this.#begin(stream, headers, raw),
     );
     // The session ignores the client's end. HTTP/2 has no use for a half-closed connection.
     socket.once("end", () => this.shut());
@@ -156,14 +157,20 @@ export class Http2Connection implements IngressClient {
     this.#socket.resume();
   }
 
-  #begin(stream: ServerHttp2Stream, target: string, raw: readonly string[]): void {
+  #begin(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): void {
     const context = this.#context;
     // Every error is followed by "close".
     stream.on("error", ignoreError);
     if (stream.destroyed) return;
     this.#activeAt = context.now();
-    const isHealthCheck = context.policy.isHealthCheck({ target });
-    if (!isHealthCheck && context.shedder.shedsNext()) return this.#shed(stream);
+
+    const { port } = this.server;
+    const to = {
+      host: headers[":authority"] ?? headers.host ?? "",
+      target: headers[":path"] ?? "",
+    };
+    const isHealthCheck = context.policy.isHealthCheck(to);
+    if (!isHealthCheck && context.shedder.shedsEarly(port, to)) return this.#shed(stream);
 
     this.#open = this.#open.filter(isOpen);
     this.#open.push(stream);
@@ -176,7 +183,8 @@ export class Http2Connection implements IngressClient {
     const parsed = request.isGrpc ? parseRequestHeadText(request.text) : undefined;
     if (parsed?.kind === "head" && !isHealthCheck) {
       const ends = { server: this.server, peer: this.#peer };
-      return context.shedder.add(new GrpcCall(context, stream, { head: parsed.head, ...ends }));
+      const call = new GrpcCall(context, stream, { head: parsed.head, ...ends });
+      return context.shedder.add(port, parsed.head, call);
     }
     const share = HTTP2_QUEUE_SHARED_BYTES / this.#open.length;
     const queueBytesMax = Math.min(HTTP2_STREAM_QUEUE_BYTES_MAX, share);

@@ -1,5 +1,7 @@
 /** Runs the request queue on the turns of the event loop. */
 import type { Clock } from "@skein/common/io/clock";
+import type { RequestTarget } from "@skein/common/model/request-rules";
+import type { PoolMonitor } from "../../../pools/pool-monitor.ts";
 import { buildErrorResponse, type OwnResponse } from "../../http/http-rewrite.ts";
 import { RequestQueue } from "../../http/request-queue.ts";
 
@@ -15,17 +17,27 @@ export const OVERLOADED_HEADERS = {
 /** Its client may have left while it waited. */
 export interface QueuedRequest {
   begin(): void;
+  /** Responds with `OVERLOADED`. False if the request was over already. */
+  maybeShed(): boolean;
 }
 
+export interface LoadShedderDeps {
+  readonly clock: Clock;
+  readonly monitor: PoolMonitor;
+  /** The name of the service that a request is for. Empty if none matches. */
+  readonly findService: (port: number, target: RequestTarget) => string;
+}
+
+/** Only a request that must wait pays for the search of its service. */
 export class LoadShedder {
   readonly #queue = new RequestQueue<QueuedRequest>();
-  readonly #clock: Clock;
+  readonly #deps: LoadShedderDeps;
   readonly #onShed: (requests: number) => void;
   #sheds = 0;
   #isTurnOpen = false;
 
-  constructor(clock: Clock, onShed: (requests: number) => void) {
-    this.#clock = clock;
+  constructor(deps: LoadShedderDeps, onShed: (requests: number) => void) {
+    this.#deps = deps;
     this.#onShed = onShed;
   }
 
@@ -34,15 +46,25 @@ export class LoadShedder {
     this.#openTurn();
   }
 
-  shedsNext(): boolean {
-    const sheds = this.#queue.shedsNext(this.#clock.now());
+  /** If true, the caller sheds the request itself, and saves the cost of parsing it. */
+  shedsEarly(port: number, target: RequestTarget): boolean {
+    const { used, limit } = this.#queue.places;
+    const sheds = used >= limit && this.#queue.maybeShed(this.#deps.findService(port, target));
     if (sheds) this.#sheds += 1;
     return sheds;
   }
 
-  add(request: QueuedRequest): void {
+  add(port: number, target: RequestTarget, request: QueuedRequest): void {
     this.#openTurn();
-    if (this.#queue.add(this.#clock.now(), request) === "starts") request.begin();
+    if (this.#queue.maybeStart()) return request.begin();
+
+    const service = this.#deps.findService(port, target);
+    if (this.#queue.maybeShed(service)) this.#shed(request);
+    else this.#queue.add(this.#deps.clock.now(), service, request);
+  }
+
+  #shed(request: QueuedRequest): void {
+    if (request.maybeShed()) this.#sheds += 1;
   }
 
   #openTurn(): void {
@@ -51,13 +73,20 @@ export class LoadShedder {
   }
 
   readonly #endTurn = (): void => {
-    if (this.#sheds > 0) this.#onShed(this.#sheds);
-    this.#sheds = 0;
+    const now = this.#deps.clock.now();
+    // Afterwards the largest holder may have nothing left in the queue.
+    if (this.#sheds > 0 || this.#queue.hasOverdue(now)) {
+      this.#deps.monitor.record(now, "requests", this.#queue.places);
+    }
 
-    const started = this.#queue.endTurn(this.#clock.now());
+    const { started, overdue } = this.#queue.endTurn(now);
     this.#isTurnOpen = false;
     if (!this.#queue.isEmpty()) this.#openTurn();
 
     for (const request of started) request.begin();
+    for (const request of overdue) this.#shed(request);
+
+    if (this.#sheds > 0) this.#onShed(this.#sheds);
+    this.#sheds = 0;
   };
 }
