@@ -94,7 +94,7 @@ describe("the request queue", () => {
   });
 
   for (const accepts of [false, true]) {
-    it(`serves other services beside a flood on ${accepts ? "new" : "open"} connections (Q3)`, () => {
+    it(`serves others beside a flood on ${accepts ? "new" : "open"} connections (Q3)`, () => {
       const thread = new Thread();
       for (let turn = 0; thread.now < 8000; turn += 1) {
         thread.arrive("blog", 200);

@@ -118,10 +118,12 @@ export class GrpcCall implements BackendRequester {
     gate.admit(request, (admission) => this.#admit(admission));
   }
 
-  maybeShed(): boolean {
-    if (this.#isOver) return false;
+  isOver(): boolean {
+    return this.#isOver;
+  }
+
+  shed(): void {
     this.#respond(OVERLOADED);
-    return true;
   }
 
   #admit(admission: Admission): void {

@@ -120,9 +120,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Requests a backend; the result may come before this returns. */
   begin(): void {
     if (this.#over) return;
-    // The wait for the node's CPU is not part of the task's time to respond.
-    this.#owner.restartTimeout();
-
+    this.restartTimeout(); // The wait for the node's CPU does not count against the task.
     const { context, server } = this.#owner;
     const own = context.answer(server.port, this.head, this.origin);
     if (own !== undefined) return this.#admit({ service: own.service, refusal: own });
@@ -131,10 +129,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     context.gate.admit(request, (admission) => this.#admit(admission));
   }
 
-  maybeShed(): boolean {
-    if (this.#over) return false;
+  shed(): void {
     this.#respond(OVERLOADED);
-    return true;
   }
 
   #admit(admission: Admission): void {

@@ -17,8 +17,9 @@ export const OVERLOADED_HEADERS = {
 /** Its client may have left while it waited. */
 export interface QueuedRequest {
   begin(): void;
-  /** Responds with `OVERLOADED`. False if the request was over already. */
-  maybeShed(): boolean;
+  /** Responds with `OVERLOADED`. */
+  shed(): void;
+  isOver(): boolean;
 }
 
 export interface LoadShedderDeps {
@@ -64,7 +65,9 @@ export class LoadShedder {
   }
 
   #shed(request: QueuedRequest): void {
-    if (request.maybeShed()) this.#sheds += 1;
+    if (request.isOver()) return;
+    this.#sheds += 1;
+    request.shed();
   }
 
   #openTurn(): void {
