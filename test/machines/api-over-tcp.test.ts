@@ -154,6 +154,12 @@ describe("the API over TCP", function () {
       Object.assign(subjects, { tasks: task.ID, containers: container, nodes: task.NodeID });
     });
 
+    it("is told why it gets no join token", async () => {
+      const { code, text } = await skein("--context", "viewer", "swarm", "join-token", "worker");
+      expect(code, text).to.equal(1);
+      expect(text).to.include("hidden from read-only clients").and.not.include("--token");
+    });
+
     it("denies every route that is not listed, and shows no confidential value", async () => {
       const shown = new Map<string, string>();
       for (const { method, path } of API_ROUTES) {

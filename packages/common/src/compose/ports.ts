@@ -137,6 +137,11 @@ function pair(
 ): readonly ComposePort[] {
   // Port 0, like an absent port, lets the cluster choose.
   const outside = published === "" || published === "0" ? [] : range(published);
+  if (Math.max(targets.length, outside?.length ?? 0) > RANGE_MAX) {
+    field.reject(`a range has at most ${RANGE_MAX} ports; publish a smaller one`);
+    return [];
+  }
+
   const [only] = targets;
   if (outside !== undefined && outside.length > 1 && targets.length === 1 && only !== undefined) {
     // Each port of the range leads to the one target, as in Swarm.
@@ -163,12 +168,12 @@ function toPort({ target, port, protocol, mode }: Pair): ComposePort {
   };
 }
 
-/** Expands `80` or `80-83`. Returns undefined for an invalid range. */
+/** Expands `80` or `80-83`, to one port above the limit at most. Undefined if it is invalid. */
 function range(text: string): readonly number[] | undefined {
   const found = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text);
   if (found === null) return undefined;
   const first = Number(found[1]);
   const last = Number(found[2] ?? found[1]);
-  if (first < 1 || last > 65_535 || last < first || last - first >= RANGE_MAX) return undefined;
-  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  if (first < 1 || last > 65_535 || last < first) return undefined;
+  return Array.from({ length: Math.min(last - first, RANGE_MAX) + 1 }, (_, at) => first + at);
 }

@@ -469,6 +469,8 @@ describe("errors in a stack", () => {
       /such as 0440, not 999/,
     ],
     ["uneven ranges", { ports: ["80-82:80-81"] }, /does not match/],
+    ["1,001 target ports", { ports: ["5000-6000:5000-6000/udp"] }, /at most 1000 ports/],
+    ["a long range", { ports: [{ target: 80, published: "1-65535" }] }, /at most 1000 ports/],
     ["port 0", { ports: ["80:0"] }, /must look like/],
     ["a wrong duration", { stop_grace_period: "10" }, /must be a duration/],
     ["a wrong size", { mem_limit: "much" }, /must be a size/],

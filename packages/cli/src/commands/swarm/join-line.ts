@@ -10,7 +10,13 @@ import type { ClusterFile } from "../../local/cluster-file.ts";
 import { hasMachineAddress, listMachineAddresses } from "../../local/machine-addresses.ts";
 import { findClusterOfApi } from "../../local/published-host.ts";
 import { callRoute } from "../shared/requests.ts";
-import { formatClusterFlag, type GlobalFlags, printNotice, printText } from "../shared/target.ts";
+import {
+  CommandError,
+  formatClusterFlag,
+  type GlobalFlags,
+  printNotice,
+  printText,
+} from "../shared/target.ts";
 
 /** Nodes try every second to listen at an address that has just returned. */
 const LISTEN_WAIT_MS = 3000;
@@ -18,8 +24,14 @@ const LISTEN_WAIT_MS = 3000;
 type Role = "worker" | "manager";
 
 export async function fetchJoinToken(api: ApiClient, role: Role): Promise<string> {
-  const swarm = await callRoute(api, "GET /swarm", `show the ${role} join token`);
-  return role === "worker" ? swarm.JoinTokens.Worker : swarm.JoinTokens.Manager;
+  const what = `show the ${role} join token`;
+  const swarm = await callRoute(api, "GET /swarm", what);
+  const token = role === "worker" ? swarm.JoinTokens.Worker : swarm.JoinTokens.Manager;
+  if (token !== "") return token;
+
+  throw new CommandError(
+    `Cannot ${what}: it is hidden from read-only clients\nUse an administrator's context.`,
+  );
 }
 
 /** Only the join command goes to stdout, because scripts read it there. */
