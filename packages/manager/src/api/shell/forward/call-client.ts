@@ -2,7 +2,7 @@
  * The client side of calls to the leader (call-messages.ts). All calls share one link to one
  * leader. When the link breaks or the leader changes, every pending call fails.
  */
-import type { Link, LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
+import type { LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
 import { FORWARD_HEADERS_TIMEOUT_MS, FORWARD_LEADER_POLL_MS } from "../../../limits.ts";
 import type { ApiBackend } from "../backend.ts";
@@ -75,21 +75,19 @@ export class LeaderCallClient {
 class Connection {
   readonly leader: string;
   readonly receiver: LinkReceiver = {
-    opened: (link) => {
-      this.#link = link;
-      this.#send([]);
-    },
+    opened: (link) => this.#outbox.open(link),
+    drained: () => this.#outbox.flush(),
     message: (bytes) => this.#onMessage(bytes),
     closed: (end) => this.#closed(end),
   };
   cancel: () => void = () => undefined;
   ended = false;
-  readonly #outbox = new LeaderCallBatcher<LeaderCall>((calls) => this.#send(calls));
+  readonly #outbox = new LeaderCallBatcher<LeaderCall>((calls) => {
+    this.#sent = calls.at(-1)?.id ?? this.#sent;
+    return encode({ calls });
+  });
   /** Unanswered calls, oldest first. */
   readonly #waiting = new Map<number, Waiting>();
-  #link: Link | undefined;
-  /** Calls queued before the link was open. */
-  #early: LeaderCall[] = [];
   #sent = 0;
   #next = 1;
 
@@ -117,25 +115,13 @@ class Connection {
   end(reason: string): void {
     if (this.ended) return;
     this.ended = true;
+    this.#outbox.close();
     this.cancel();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const [id, { done }] of waiting) {
       done({ kind: id <= this.#sent ? "broken" : "not-delivered", reason });
     }
-  }
-
-  #send(calls: readonly LeaderCall[]): void {
-    if (this.ended) return;
-    if (this.#link === undefined) {
-      this.#early.push(...calls);
-      return;
-    }
-    const all = this.#early.length === 0 ? calls : [...this.#early, ...calls];
-    if (all.length === 0) return;
-    this.#early = [];
-    this.#sent = all.at(-1)?.id ?? this.#sent;
-    this.#link.send(encode({ calls: all }));
   }
 
   #onMessage(bytes: Uint8Array): void {

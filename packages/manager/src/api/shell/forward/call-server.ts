@@ -10,13 +10,13 @@ export type LeaderCallHandler = (call: LeaderCall) => Promise<LeaderCallResponse
 /** Receives the calls of one link. */
 export function createLeaderCallReceiver(handleCall: LeaderCallHandler): LinkReceiver {
   let link: Link | undefined;
-  const outbox = new LeaderCallBatcher<LeaderCallResponse>(
-    (answers) => void link?.send(encode({ answers })),
-  );
+  const outbox = new LeaderCallBatcher<LeaderCallResponse>((answers) => encode({ answers }));
   return {
     opened: (opened) => {
       link = opened;
+      outbox.open(opened);
     },
+    drained: () => outbox.flush(),
     message: (bytes) => {
       const message = decode(callBatchSchema, bytes);
       if (!message.ok) return link?.close(`calls rejected: ${message.error.reason}`);
@@ -24,8 +24,6 @@ export function createLeaderCallReceiver(handleCall: LeaderCallHandler): LinkRec
         void handleCall(call).then((response) => outbox.add(response));
       }
     },
-    closed: () => {
-      link = undefined;
-    },
+    closed: () => outbox.close(),
   };
 }
