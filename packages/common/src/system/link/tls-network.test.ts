@@ -2,7 +2,8 @@
 
 import { once } from "node:events";
 import { request } from "node:https";
-import { connect as connectTcp, createServer, type Socket } from "node:net";
+import { type AddressInfo, connect as connectTcp, createServer, type Socket } from "node:net";
+import { PassThrough } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { expect } from "chai";
@@ -88,6 +89,25 @@ async function until(what: string, done: () => boolean): Promise<void> {
     if (clock.now() > deadline) throw new Error(`not within 20 s: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 1));
   }
+}
+
+/** A proxy for one connection. It can ration the bytes toward `port`. */
+async function openWire(port: number) {
+  const toServer = new PassThrough();
+  const far = connectTcp({ host: "127.0.0.1", port, noDelay: true });
+  toServer.pipe(far);
+  const proxy = createServer({ noDelay: true }, (near) => {
+    proxy.close();
+    for (const socket of [near, far]) socket.unref().on("error", () => undefined);
+    far.pipe(near).pipe(toServer);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  return {
+    address: `127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    hold: () => toServer.unpipe(far),
+    pass: (bytes: number) => far.write(toServer.read(bytes) ?? ""),
+    release: () => toServer.pipe(far),
+  };
 }
 
 describe("createTlsNetwork", () => {
@@ -313,6 +333,35 @@ describe("createTlsNetwork", () => {
     for (let turn = 0; turn < LINK_SILENCE_MAX_MS / 1000 + 2; turn += 1) await second();
     expect(client.ends.map((end) => end.kind)).to.deep.equal(["timeout"]);
   });
+
+  for (const obstacle of ["a slow network", "a paused reader"]) {
+    it(`keeps a link whose ping waits behind its data, with ${obstacle} (W4)`, async () => {
+      const hand = new HandClock();
+      const receiving = open(await issue(authority, "receiver"), { clock: hand });
+      let isReady = false;
+      const listener = receiving.listen("127.0.0.1:0", { "/raft": () => server }, () => {
+        isReady = true;
+      });
+      await until("listening", () => isReady);
+      const wire = await openWire(listener.port());
+      address = wire.address;
+      const client = await dial(open(await issue(authority, "sender"), { clock: hand }));
+
+      wire.hold();
+      if (obstacle === "a paused reader") server.link?.pause();
+      client.link?.send(new Uint8Array(1_000_000));
+      for (let second = 0; second < 30; second += 1) {
+        wire.pass(20_000);
+        hand.advance(1000);
+        await new Promise((resolve) => setTimeout(resolve, 4));
+      }
+      expect([...client.ends, ...server.ends, ...server.got]).to.deep.equal([]);
+
+      server.link?.resume();
+      wire.release();
+      await until("the message", () => server.got.length === 1);
+    });
+  }
 
   it("in a one-way partition, sends messages but holds incoming ones until it heals", async () => {
     const client = await dial(open(await issue(authority, "client")));

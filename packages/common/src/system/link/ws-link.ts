@@ -6,6 +6,8 @@
  *   W2. The receiver is never called from within `send` or `close`.
  *   W3. Queued bytes stay below LINK_QUEUE_BYTES_MAX; at the bound the link ends, no message is
  *       skipped.
+ *   W4. A slow link is not silent. Every byte counts as a sign of life, and a side that only
+ *       receives, or has paused, sends heartbeats: the peer's ping may wait behind its data.
  */
 import type { TLSSocket } from "node:tls";
 import type { RawData, WebSocket } from "ws";
@@ -17,6 +19,8 @@ import { DelayQueue } from "../delay-queue.ts";
 
 /** A link that has been silent this long is pinged. */
 export const LINK_PING_AFTER_MS = 5000;
+/** A side that has sent nothing for this long sends an unsolicited pong (RFC 6455, 5.5.3). */
+const LINK_HEARTBEAT_MS = 3000;
 /** A link that stays silent this long despite a ping is half open and ends with `timeout`. */
 export const LINK_SILENCE_MAX_MS = 10_000;
 /** After `close`, a slow peer has this long to read the queued data before the socket is cut. */
@@ -87,6 +91,8 @@ export class WsLink implements Link {
   #probe: "heard" | "quiet" | Instant = "heard";
   #paused = false;
   #silentSince: number;
+  /** The socket's count of written bytes, and the sweep that first saw it. */
+  #written = { bytes: -1, at: 0 };
 
   constructor(options: WsLinkOptions) {
     this.peer = options.peer;
@@ -188,7 +194,12 @@ export class WsLink implements Link {
    */
   sweep(now: Instant, stalledMs: number): void {
     this.#silentSince += stalledMs;
+    const bytes = this.#socket.bytesWritten;
+    if (bytes !== this.#written.bytes) this.#written = { bytes, at: now };
+
     if (this.#received || this.#paused) {
+      const isHeartbeatDue = now - this.#written.at >= LINK_HEARTBEAT_MS;
+      if (isHeartbeatDue && this.#partition === "none") this.#ws.pong(); // W4
       this.#received = false;
       this.#pinged = false;
       this.#silentSince = now;
@@ -205,8 +216,7 @@ export class WsLink implements Link {
 
   #listen(): void {
     this.#ws.on("message", (data, isBinary) => this.#onMessage(data, isBinary));
-    this.#ws.on("ping", () => this.#markReceived());
-    this.#ws.on("pong", () => this.#markReceived());
+    this.#socket.on("data", () => this.#markReceived()); // W4
     // A peer that breaks the protocol is told why. Its close frame may never come, so don't wait.
     this.#ws.on("error", (error) => {
       this.#finish(toLinkEnd(CLOSE_ABNORMAL, Buffer.alloc(0), error));
@@ -230,7 +240,6 @@ export class WsLink implements Link {
       this.#ws.close(CLOSE_UNSUPPORTED);
       return;
     }
-    this.#markReceived();
     this.#traffic.messagesReceived += 1;
     this.#traffic.bytesReceived += data.length;
     this.#receiver.message(data);
