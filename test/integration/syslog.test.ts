@@ -1,4 +1,6 @@
 /** Forwards task output to a syslog server, with real files and sockets. */
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import {
   appendFileSync,
   mkdirSync,
@@ -15,7 +17,7 @@ import { silentLog } from "@skein/common/io/log";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { systemClock } from "@skein/common/system/system-clock";
 import { assignment } from "@skein/worker/agent/testing";
-import { LogSession } from "@skein/worker/logs/log-session";
+import { type LogReader, LogSession } from "@skein/worker/logs/log-session";
 import { LogTailer } from "@skein/worker/logs/log-tailer";
 import { SyslogForwarder } from "@skein/worker/logs/shell/syslog-forwarder";
 import { expect } from "chai";
@@ -90,6 +92,35 @@ describe("the log driver syslog", () => {
     write("six\n");
     await until(10_000, "the sixth line", () => received.some((line) => line.endsWith("six")));
     expect(received.filter((line) => line.endsWith("five"))).to.have.length(1);
+  });
+
+  it("counts a datagram as queued while its host is being looked up", async () => {
+    const server = createSocket("udp4");
+    open.push(server);
+    await once(server.bind(0, "127.0.0.1"), "listening");
+    const options = { "syslog-address": `udp://localhost:${server.address().port}` };
+    const task = assignment(taskId("t2"));
+    let reader!: LogReader;
+    const forwarder = new SyslogForwarder({
+      directory,
+      host: "worker-1",
+      log: silentLog,
+      tasks: () => [{ ...task, spec: { ...task.spec, log: { name: "syslog", options } } }],
+      hasEnded: () => false,
+      readLogs: (_request, given) => {
+        reader = given;
+        return { close: () => undefined };
+      },
+    });
+    open.push(forwarder);
+    forwarder.reconcile();
+
+    const line = Buffer.from("one\n");
+    reader.send({ kind: "line", taskId: task.taskId, stream: "stdout", atNs: "1000000", line });
+    const queuedBytes = reader.queuedBytes();
+    const [datagram] = await once(server, "message");
+    expect(queuedBytes).to.equal(datagram.length);
+    await until(10_000, "an empty queue", () => reader.queuedBytes() === 0);
   });
 
   function write(text: string): void {

@@ -202,23 +202,32 @@ function openSyslogSocket(options: SyslogOptions, log: Log): SyslogSocket {
 class Datagrams implements SyslogSocket {
   readonly #options: SyslogOptions;
   readonly #socket: DatagramSocket;
+  readonly #warn: (error: Error) => void;
+  #hasFailed = false;
+  /** Includes the messages that wait for a lookup of the host, which the socket does not count. */
+  #waitingBytes = 0;
 
   constructor(options: SyslogOptions, log: Log) {
     this.#options = options;
-    this.#socket = createSocket(isIPv6(options.host) ? "udp6" : "udp4");
-    this.#socket.on("error", (error) => {
+    this.#warn = (error) => {
       log.write("warn", "cannot send to syslog", { host: options.host, error: error.message });
-    });
+    };
+    this.#socket = createSocket(isIPv6(options.host) ? "udp6" : "udp4");
+    this.#socket.on("error", this.#warn);
     this.#socket.unref();
   }
 
   send(message: Uint8Array): void {
-    // Errors, such as an unknown host name, arrive through the `error` event.
-    this.#socket.send(message, this.#options.port, this.#options.host);
+    this.#waitingBytes += message.length;
+    this.#socket.send(message, this.#options.port, this.#options.host, (error) => {
+      this.#waitingBytes -= message.length;
+      if (error !== null && !this.#hasFailed) this.#warn(error);
+      this.#hasFailed = error !== null;
+    });
   }
 
   queuedBytes(): number {
-    return this.#socket.getSendQueueSize();
+    return this.#waitingBytes;
   }
 
   close(): void {
