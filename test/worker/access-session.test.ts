@@ -75,4 +75,34 @@ describe("a request for an access log", () => {
     session.close();
     expect(lines).to.deep.equal(["one", "two, which is long", "three"]);
   });
+
+  async function follow(change: () => void, count: number): Promise<readonly string[]> {
+    writeFileSync(path, "one\n");
+    const { lines, until, session } = request({ follow: true });
+    await until(1);
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    change();
+    await until(1 + count);
+    session.close();
+    return lines.slice(1);
+  }
+
+  function rotate(text: string): void {
+    renameSync(path, `${path}.1`);
+    writeFileSync(path, text);
+  }
+
+  it("finishes a rotated file before it reads the next", async () => {
+    const lines = await follow(() => {
+      appendFileSync(path, "two\n");
+      rotate("3\n");
+    }, 2);
+    expect(lines).to.deep.equal(["two", "3"]);
+  });
+
+  it("marks the gap after several rotations, and reads both files that are left", async () => {
+    const [gap, ...rest] = await follow(() => ["lost\n", "older\n", "newest\n"].forEach(rotate), 3);
+    expect(gap).to.match(/^skein: incomplete log stream: the access log was rotated/);
+    expect(rest).to.deep.equal(["older", "newest"]);
+  });
 });

@@ -1,7 +1,10 @@
 /**
  * Follows task output from its file to the lines that a manager receives, on the simulated disk.
  */
+
+import { must } from "@skein/common/assert";
 import { type TaskId, taskId } from "@skein/common/ids";
+import type { DiskFile } from "@skein/common/io/disk";
 import { silentLog } from "@skein/common/io/log";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
 import { LOG_QUEUE_BYTES_MAX } from "@skein/worker/limits";
@@ -362,6 +365,60 @@ describe("logs of a task", () => {
       "t1 stdout seen again",
       "end",
     ]);
+  });
+
+  describe("that are dropped while the reader pauses", () => {
+    const gap = (bytes: number) =>
+      `t1 stderr skein: incomplete log stream: about ${bytes} bytes of stdout ` +
+      "were dropped before they were read";
+
+    function readAroundPause(first: string, change: (file: DiskFile) => void): readonly string[] {
+      bench.begin(T1);
+      bench.write(T1, "stdout", first);
+      const { reader } = bench.request({ follow: true });
+      let output: DiskFile | undefined;
+      bench.disk.open("tasks/t1/stdout", "read-write", (_error, file) => (output = file));
+      bench.wait(1000);
+
+      reader.queued = LOG_QUEUE_BYTES_MAX + 1;
+      change(must(output, "the file"));
+      reader.queued = 0;
+      bench.end(T1);
+      bench.clock.run(() => reader.messages.at(-1)?.kind === "end");
+      return reader.lines();
+    }
+
+    for (const [first, holeBytes] of [
+      ["one\n", 50 * 4096],
+      ["one\n", 4096],
+      ["", 4096],
+    ] as const) {
+      it(`leave a mark for a hole from byte ${first.length} to ${holeBytes}`, () => {
+        const lines = readAroundPause(first, (file) => {
+          bench.write(T1, "stdout", `${"x".repeat(holeBytes)}\nkept\n`);
+          bench.settle((done) => file.write(0, new Uint8Array(holeBytes), done));
+        });
+        const before = first === "" ? [] : ["t1 stdout one"];
+        expect(lines).to.deep.equal([
+          ...before,
+          gap(holeBytes - first.length),
+          "t1 stdout kept",
+          "end",
+        ]);
+      });
+    }
+
+    it("leave a mark for a truncation, though the file has grown past the reader again", () => {
+      const lines = readAroundPause("one\n", (file) => {
+        bench.write(T1, "stdout", "lost\n".repeat(10));
+        bench.wait(1000);
+        bench.settle((done) => file.truncate(0, done));
+        bench.sizes.set("tasks/t1/stdout", 0);
+        bench.write(T1, "stdout", "kept whole\n");
+        bench.wait(1000);
+      });
+      expect(lines).to.deep.equal(["t1 stdout one", gap(50), "t1 stdout kept whole", "end"]);
+    });
   });
 
   it("go on after the program truncated its own output", () => {

@@ -146,3 +146,10 @@ function formatDetails(details: readonly LogAttribute[]): string {
   const encode = (text: string): string => encodeURIComponent(Buffer.from(text).toString());
   return details.map((pair) => pair.map(encode).join("=")).join(",");
 }
+
+/** Begins the line on stderr that marks missing output. An error frame would end the stream. */
+export const LOG_GAP_PREFIX = "skein: incomplete log stream: ";
+
+export function formatLogGap(cause: string): Uint8Array {
+  return new TextEncoder().encode(`${LOG_GAP_PREFIX}${cause}\n`);
+}

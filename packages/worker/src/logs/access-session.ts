@@ -5,6 +5,7 @@
  *
  * Memory is bounded by one chunk of the file and what the link may queue.
  */
+import { formatLogGap } from "@skein/common/api/log-frame";
 import { taskId } from "@skein/common/ids";
 import type { Timer } from "@skein/common/io/clock";
 import type { DiskFile } from "@skein/common/io/disk";
@@ -17,7 +18,7 @@ import {
   LOG_TAIL_LINES_MAX,
 } from "../limits.ts";
 import { findLastLines } from "./last-lines.ts";
-import { accessLogPath } from "./log-files.ts";
+import { accessLogPath, type OutputStreamName } from "./log-files.ts";
 import type { LogReader, LogSessionDeps } from "./log-session.ts";
 
 const NEWLINE = 10;
@@ -27,8 +28,11 @@ export class AccessLogSession {
   readonly #deps: LogSessionDeps;
   readonly #request: LogRequest;
   readonly #reader: LogReader;
+  readonly #path: string;
   #file: DiskFile | undefined;
   #at = 0;
+  /** The size of the file at the last check for a rotation. It has been read that far since. */
+  #checkedSize: number | undefined;
   #timer: Timer | undefined;
   #closed = false;
   #isBlocked = false;
@@ -37,6 +41,7 @@ export class AccessLogSession {
     this.#deps = deps;
     this.#request = request;
     this.#reader = reader;
+    this.#path = accessLogPath(request.access ?? "");
   }
 
   start(): void {
@@ -66,12 +71,13 @@ export class AccessLogSession {
   }
 
   /** The file is missing until this node has served a request for the service. */
-  #open(then: (file: DiskFile) => void): void {
-    this.#deps.disk.open(accessLogPath(this.#request.access ?? ""), "read", (error, file) => {
+  #open(then: (file: DiskFile) => void, path = this.#path): void {
+    this.#deps.disk.open(path, "read", (error, file) => {
       if (error !== undefined) return this.#end(() => this.#open(then));
       if (this.#closed) return file.close(() => undefined);
       this.#file = file;
       this.#at = 0;
+      this.#checkedSize = undefined;
       then(file);
     });
   }
@@ -86,12 +92,12 @@ export class AccessLogSession {
       const length = error === undefined ? bytes.lastIndexOf(NEWLINE) + 1 : 0;
       if (length === 0) return this.#end(() => this.#checkRotation(file));
       this.#at += length;
-      if (this.#send(bytes.subarray(0, length))) this.#pump();
+      if (this.#send(bytes.subarray(0, length), "stdout")) this.#pump();
       else this.close();
     });
   }
 
-  #send(bytes: Uint8Array): boolean {
+  #send(bytes: Uint8Array, stream: OutputStreamName): boolean {
     const atNs = `${this.#deps.wall()}000000`;
     for (let from = 0; from < bytes.length; ) {
       const to = bytes.indexOf(NEWLINE, from) + 1;
@@ -99,7 +105,7 @@ export class AccessLogSession {
       const message = {
         kind: "line",
         taskId: PLACEHOLDER_TASK,
-        stream: "stdout",
+        stream,
         atNs,
         line,
       } as const;
@@ -109,16 +115,41 @@ export class AccessLogSession {
     return true;
   }
 
-  /** Switches to the new file if the log was rotated. */
+  /** The log was rotated if the open file has stopped growing, and its name has another size. */
   #checkRotation(file: DiskFile): void {
-    this.#deps.disk.open(accessLogPath(this.#request.access ?? ""), "read", (error, now) => {
-      if (error !== undefined || this.#closed) return this.#pump();
-      now.size((failed, size) => {
-        const isNew = failed === undefined && size < this.#at;
-        (isNew ? file : now).close(() => undefined);
-        if (isNew) [this.#file, this.#at] = [now, 0];
-        this.#pump();
+    this.#measure(this.#path, (namedSize) => {
+      file.size((error, size) => {
+        if (error !== undefined || this.#closed) return this.#pump();
+        const isRead = size === this.#checkedSize;
+        this.#checkedSize = size;
+        if (isRead && namedSize !== undefined && namedSize !== size) this.#openNext(file, size);
+        else this.#pump();
       });
+    });
+  }
+
+  /** One older file is kept. If it is not the finished one, others may have come between them. */
+  #openNext(finished: DiskFile, size: number): void {
+    const olderPath = `${this.#path}.1`;
+    this.#measure(olderPath, (olderSize) => {
+      finished.close(() => undefined);
+      this.#file = undefined;
+      if (olderSize === undefined || olderSize === size) return this.#open(() => this.#pump());
+
+      const cause = "the access log was rotated faster than it was read, so lines may be missing";
+      this.#send(formatLogGap(cause), "stderr");
+      this.#open(() => this.#pump(), olderPath);
+    });
+  }
+
+  /** The size is undefined for a missing file. `then` is not called once the session is closed. */
+  #measure(path: string, then: (size: number | undefined) => void): void {
+    const done = (size: number | undefined): void => {
+      if (!this.#closed) then(size);
+    };
+    this.#deps.disk.open(path, "read", (error, file) => {
+      if (error !== undefined) return done(undefined);
+      file.size((failed, size) => file.close(() => done(failed === undefined ? size : undefined)));
     });
   }
 

@@ -1,4 +1,5 @@
 /** Reads one output file line by line, forward, with the time of each line. */
+import { formatLogGap } from "@skein/common/api/log-frame";
 import type { TaskId } from "@skein/common/ids";
 import type { Disk, DiskError, DiskFile } from "@skein/common/io/disk";
 import { LineSplitter, type SplitLine } from "./line-splitter.ts";
@@ -12,6 +13,8 @@ const NEWLINE = 10;
 export interface TimedLogLine extends SplitLine {
   readonly at: number;
   readonly late: boolean;
+  /** The line is not output: it says that output is missing here. */
+  readonly isGap?: true;
 }
 
 export interface LogCursorDeps {
@@ -72,6 +75,10 @@ export class LogCursor {
   #line: TimedLogLine | undefined;
   /** True while skipping the rest of a line that `seek` landed in. */
   #skipping = false;
+  /** Output that was dropped before the first read is no gap: the log begins after it. */
+  #hasBegun = false;
+  /** The part of the marks' `truncatedBytes` that this cursor has acted on. */
+  #truncatedBytes: number;
 
   constructor(deps: LogCursorDeps, target: CursorTarget) {
     this.task = target.task;
@@ -80,6 +87,7 @@ export class LogCursor {
     this.#wall = deps.wall;
     this.#file = target.file;
     this.#marks = target.stored;
+    this.#truncatedBytes = this.marks().truncatedBytes();
   }
 
   /** The next line, if it has been read. */
@@ -126,36 +134,87 @@ export class LogCursor {
    */
   fill(chunkBytes: number, done: (found: boolean) => void): void {
     if (this.#line !== undefined) return done(true);
+    this.#read(chunkBytes, (found) => {
+      this.#hasBegun = true;
+      done(found);
+    });
+  }
+
+  #read(chunkBytes: number, done: (found: boolean) => void): void {
+    this.#followTruncation();
+    if (this.#line !== undefined) return done(true);
+
     // Check before reading the size, so that a write in between is found by the next call.
     const final = !this.#tailer.grows(this.task);
     this.#file.size((sizeError, size) => {
       const position = this.#splitter.position();
       if (sizeError !== undefined) return done(false);
+      if (this.#countTruncatedBytes() > 0) return this.#read(chunkBytes, done);
       if (size < position) {
-        // The program truncated its own output: go on with what it writes from here.
-        this.#splitter.reset(size);
+        // The tailer will report this truncation, unless it never saw the longer file.
+        if (this.marks().end() <= size) this.#splitter.reset(size);
         return done(false);
       }
+
       const length = Math.min(chunkBytes, size - position);
       if (length === 0) return done(this.#find(final));
       this.#file.read(position, length, (error, chunk) => {
         if (error !== undefined || chunk.length === 0) return done(false);
-        if (isFileHole(chunk.subarray(0, FILE_HOLE_BLOCK_BYTES)))
-          return this.#skipHole(position, chunkBytes, done);
-        this.#splitter.push(chunk);
-        if (this.#find(final && position + chunk.length === size)) return done(true);
-        this.fill(chunkBytes, done);
+        this.#measureHole(position, chunk, (holeBytes) => {
+          if (holeBytes > 0) this.#skipHole(position, holeBytes);
+          else {
+            this.#splitter.push(chunk);
+            if (this.#find(final && position + chunk.length === size)) return done(true);
+          }
+          this.#read(chunkBytes, done);
+        });
       });
     });
   }
 
-  /** The next bytes were dropped to limit the file's size. Continue with the remaining output. */
-  #skipHole(position: number, chunkBytes: number, done: (found: boolean) => void): void {
+  /** How many bytes from `position` on were dropped to limit the file's size. */
+  #measureHole(position: number, chunk: Uint8Array, done: (bytes: number) => void): void {
+    if (chunk[0] !== 0) return done(0);
     findLogStart(this.#file, (start) => {
-      // If these zeros are the program's own output, skip them.
-      this.seek(start > position ? start : position + chunkBytes);
-      this.fill(chunkBytes, done);
+      if (start > position) return done(start - position);
+      // Blocks of zeros are skipped even if they are the program's own output.
+      done(isFileHole(chunk.subarray(0, FILE_HOLE_BLOCK_BYTES)) ? chunk.length : 0);
     });
+  }
+
+  #skipHole(position: number, bytes: number): void {
+    this.#splitter.reset(position + bytes);
+    this.#skipping = true;
+    this.#markGap(position, bytes);
+  }
+
+  #countTruncatedBytes(): number {
+    return this.marks().truncatedBytes() - this.#truncatedBytes;
+  }
+
+  /** Starts over if the file was emptied: by the program, or by a trimmer that has no holes. */
+  #followTruncation(): void {
+    const bytes = this.#countTruncatedBytes();
+    this.#truncatedBytes += bytes;
+    if (bytes <= 0) return;
+
+    const unreadBytes = bytes - this.#splitter.position();
+    this.seek(0);
+    if (unreadBytes > 0) this.#markGap(0, unreadBytes);
+  }
+
+  #markGap(offset: number, lostBytes: number): void {
+    if (!this.#hasBegun) return;
+    const cause = `about ${lostBytes} bytes of ${this.name} were dropped before they were read`;
+    const { at } = this.markAt(offset);
+    this.#line = {
+      offset,
+      bytes: formatLogGap(cause),
+      partial: false,
+      at,
+      late: false,
+      isGap: true,
+    };
   }
 
   close(): void {

@@ -6,7 +6,8 @@
  * and between tasks, is that of the polls. Within a stream it is always the order of writing.
  *
  * Invariants:
- *   H1. No line is left out or sent twice, however slow the reader is.
+ *   H1. No line is left out or sent twice, however slow the reader is. If the file drops lines
+ *       that the reader has yet to get, a line on stderr marks the gap.
  *   H2. Memory is bounded: one line and one chunk per stream, and what the link may queue.
  */
 import type { TaskId } from "@skein/common/ids";
@@ -283,7 +284,7 @@ function toMessage(cursor: LogCursor, line: TimedLogLine): LogMessage {
   return {
     kind: "line",
     taskId: cursor.task,
-    stream: cursor.name,
+    stream: line.isGap ? "stderr" : cursor.name,
     atNs: `${line.at}000000`,
     line: line.bytes,
     ...(line.partial ? { partial: true } : {}),

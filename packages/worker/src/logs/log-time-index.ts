@@ -25,6 +25,7 @@ export interface LogTimeMark {
 export const LOG_TIME_MARK_BYTES = 16;
 
 export class LogTimeIndex {
+  #truncatedBytes = 0;
   #marks: LogTimeMark[] = [];
 
   /** Decodes marks from disk, up to the first invalid one. */
@@ -51,7 +52,13 @@ export class LogTimeIndex {
     return true;
   }
 
+  /** The sum of the sizes that the file had when it was truncated. It is not stored. */
+  truncatedBytes(): number {
+    return this.#truncatedBytes;
+  }
+
   clear(): void {
+    this.#truncatedBytes += this.end();
     this.#marks = [];
   }
 

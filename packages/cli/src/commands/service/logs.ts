@@ -3,6 +3,7 @@
 import { once, setMaxListeners } from "node:events";
 import { text } from "node:stream/consumers";
 import { setFlagsFromString } from "node:v8";
+import { LOG_GAP_PREFIX } from "@skein/common/api/log-frame";
 import { errorMessage } from "@skein/common/error-message";
 import { escapeJsonText } from "@skein/common/json";
 import { InvalidArgumentError } from "commander";
@@ -89,7 +90,8 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   setMaxListeners(0, stop.signal);
   const streams = [...names].map(async function* (name) {
     for await (const line of streamLogs(api, name, { query, what, signal: stop.signal })) {
-      if (!isNotice(line) && pattern?.test(line.text) === false) continue;
+      const isGap = isNotice(line) || line.text.startsWith(LOG_GAP_PREFIX);
+      if (!isGap && pattern?.test(line.text) === false) continue;
       yield flags.access === true ? withRequestTime(line) : line;
     }
   });

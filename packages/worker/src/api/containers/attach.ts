@@ -19,6 +19,7 @@ import { containerState, isStandalone } from "@skein/common/api/container";
 import type { LogQuery } from "@skein/common/api/log-frame";
 import {
   encodeStreamFrame,
+  formatLogGap,
   getStreamContentType,
   RAW_STREAM_TYPE,
 } from "@skein/common/api/log-frame";
@@ -28,6 +29,7 @@ import { ApiException, type Reply, SENT_REPLY } from "@skein/common/system/http/
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, hijackConnection, requireBody } from "@skein/common/system/http/router";
 import { HIJACK_PAUSE_MS, LOG_READ_BYTES } from "../../limits.ts";
+import { FILE_HOLE_BLOCK_BYTES, isFileHole } from "../../logs/log-start.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import { DetachKeyScanner, requireDetachKeys } from "../exec/detach-keys.ts";
 import { streamLogLines } from "./logs.ts";
@@ -114,9 +116,9 @@ function openOutputs(
   return (["stdout", "stderr"] as const).map((name) => {
     const path = join(deps.engine.directory(taskId), name);
     const size = ensureOutputFile(path);
-    const frame = (bytes: Buffer): Uint8Array => {
+    const frame = (bytes: Uint8Array, stream = name): Uint8Array => {
       if (!query[name]) return Buffer.alloc(0);
-      return spec.process.tty === true ? bytes : encodeStreamFrame(name, bytes);
+      return spec.process.tty === true ? bytes : encodeStreamFrame(stream, bytes);
     };
     return { path, from: withLogs ? 0 : size, frame, mayWrite, watch: deps.worker.watchTasks };
   });
@@ -200,7 +202,7 @@ export class AttachedClients {
 interface RawOutputSource {
   readonly path: string;
   readonly from: number;
-  readonly frame: (bytes: Buffer) => Uint8Array;
+  readonly frame: (bytes: Uint8Array, stream?: "stderr") => Uint8Array;
   readonly mayWrite: () => boolean;
   /** Calls the listener when the result of `mayWrite` may have changed. */
   readonly watch: (listener: () => void) => { cancel(): void };
@@ -215,14 +217,27 @@ function ensureOutputFile(path: string): number {
   return size;
 }
 
+/** The zeros are still sent: on a compressing file system, a program's own can look trimmed. */
+const GAP_CAUSE = "output was dropped before it was read, and zeros take its place";
+const STAT_BLOCK_BYTES = 512;
+
+/** Trimmed output is a hole at the front of the file, and takes no space. */
+async function isTrimmed(file: fs.FileHandle, position: number): Promise<boolean> {
+  const { size, blocks } = await file.stat();
+  if (position >= size - blocks * STAT_BLOCK_BYTES) return false;
+  const { buffer } = await file.read({ buffer: Buffer.alloc(FILE_HOLE_BLOCK_BYTES), position: 0 });
+  return isFileHole(buffer);
+}
+
 /** Resolves when all output has been forwarded, or when `signal` reports the reader gone. */
-async function followRawOutput(
+export async function followRawOutput(
   source: RawOutputSource,
   io: Writable,
   signal: AbortSignal,
 ): Promise<void> {
   let wake = (): void => undefined;
   let position = source.from;
+  let wasInGap = false;
   const watcher = watch(source.path, () => wake());
   const changes = source.watch(() => wake());
   signal.addEventListener("abort", () => wake());
@@ -237,11 +252,15 @@ async function followRawOutput(
       // Check before reading, so that the last read gets everything written up to the exit.
       const isFinished = !source.mayWrite();
       const { bytesRead } = await file.read(buffer, 0, buffer.length, position);
+      const bytes = Buffer.from(buffer.subarray(0, bytesRead));
+      const isInGap = isFileHole(bytes) && (await isTrimmed(file, position));
       position += bytesRead;
       if (!io.writable || (bytesRead === 0 && isFinished)) return;
+
+      if (isInGap && !wasInGap) io.write(source.frame(formatLogGap(GAP_CAUSE), "stderr"));
+      wasInGap = isInGap;
       if (bytesRead === 0) await woken;
-      else if (!io.write(source.frame(Buffer.from(buffer.subarray(0, bytesRead)))))
-        await once(io, "drain", { signal });
+      else if (!io.write(source.frame(bytes))) await once(io, "drain", { signal });
     }
   } finally {
     watcher.close();

@@ -16,6 +16,7 @@ import {
   DELETED_TASK_ATTRIBUTE,
   encodeStreamFrame,
   formatLogFrame,
+  formatLogGap,
   formatLogLine,
   getStreamContentType,
   LOG_ORIGIN_PARAMETER,
@@ -283,10 +284,9 @@ class LogStream {
     }
     const task = [...this.#tasks.values()].find((row) => row.nodeId === nodeId);
     if (task === undefined || this.#response.writableEnded) return;
-    const text = `skein: incomplete log stream: ${message}\n`;
     const atNs = `${this.#backend.wall()}000000`;
     const line = { kind: "line", taskId: task.id, stream: "stderr", atNs } as const;
-    this.#response.write(this.#format(nodeId, { ...line, line: Buffer.from(text) }));
+    this.#response.write(this.#format(nodeId, { ...line, line: formatLogGap(message) }));
   }
 
   #endWhenDone(): void {
