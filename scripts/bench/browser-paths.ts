@@ -15,7 +15,7 @@ export interface BrowserPath {
   /** The processes whose CPU time is counted. */
   readonly pids: readonly number[];
   /** A peer that is compared with only this path of Skein. */
-  readonly only?: "local" | "remote";
+  readonly only?: string;
 }
 
 const TASK = `const bodies = { "/small": Buffer.alloc(1e4), "/large": Buffer.alloc(1e6) };

@@ -1,4 +1,4 @@
-/** Compares the requests that a browser sends with HAProxy and Caddy, in one run. */
+/** Compares the requests of a browser with other proxies or the last release, in one run. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,16 +20,25 @@ interface Load {
   readonly bodyFile?: string;
 }
 
-export async function benchBrowser(rounds: number): Promise<void> {
+/** With `baseline`, a built checkout, that build takes the place of the other proxies. */
+export async function benchBrowser(rounds: number, baseline?: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "skein-bench-"));
   const [pemFile, bodyFile] = [join(directory, "site.pem"), join(directory, "body")];
   const cluster = new LocalCluster("bench");
+  const old = baseline === undefined ? undefined : new LocalCluster("old", undefined, [], baseline);
   const started: PeerProcess[] = [];
   try {
     writeFileSync(pemFile, await createCertificate());
     writeFileSync(bodyFile, Buffer.alloc(POST_BYTES));
     const ours = await startSkeinPaths(cluster, directory, pemFile);
-    const peers = await startPeerPaths(directory, pemFile, started);
+    const peers =
+      old === undefined
+        ? await startPeerPaths(directory, pemFile, started)
+        : (await startSkeinPaths(old, directory, pemFile)).map((path) => ({
+            ...path,
+            name: "last release",
+            only: path.name,
+          }));
     const loads: readonly Load[] = [
       { name: "GET of 10 kB", target: "/small" },
       { name: "POST", target: "/small", bodyFile },
@@ -38,7 +47,7 @@ export async function benchBrowser(rounds: number): Promise<void> {
     for (const load of loads) await compare(load, ours, peers, rounds);
   } finally {
     await Promise.all(started.map((peer) => peer.stop()));
-    await cluster.down();
+    await Promise.all([cluster.down(), old?.down()]);
     rmSync(directory, { recursive: true, force: true });
   }
 }

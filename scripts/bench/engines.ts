@@ -3,6 +3,8 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
+import { must } from "@skein/common/assert";
+import { buildRelease, RELEASES } from "../../test/support/last-release.ts";
 import { REPOSITORY } from "../../test/support/local-cluster.ts";
 import { BENCH_CGROUP } from "./isolation.ts";
 import { callDockerApi, type Engine } from "./orchestrator.ts";
@@ -24,6 +26,12 @@ const DOCKERD = `set -e
     --exec-opt native.cgroupdriver=cgroupfs --insecure-registry 10.200.0.0/16`;
 
 export const SKEIN_ENGINE = createSkeinEngine(SKEIN_ROOT);
+
+/** Returns a built checkout of the last release. It goes with the temporary directory. */
+export function prepareBaseline(): string {
+  const given = process.env["SKEIN_BENCH_BASELINE"];
+  return given ?? buildRelease(must(RELEASES.at(-1), "a release")).root;
+}
 
 export function createSkeinEngine(root: string): Engine {
   return {

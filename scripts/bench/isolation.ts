@@ -8,6 +8,7 @@ import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
+import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { killProcessGroup } from "@skein/common/system/process/kill";
 import { until } from "../../test/support/wait.ts";
 
@@ -77,8 +78,9 @@ export async function runIsolated({
 
 /** cgroup v2 has one hierarchy, and v1 has one for each controller. */
 function removeCgroup(name: string): boolean {
-  const script = `for group in /sys/fs/cgroup/"$0"* /sys/fs/cgroup/*/"$0"*; do
+  const script = `for group in /sys/fs/cgroup/"$0"* /sys/fs/cgroup/*/"$0"* "$1/$0"*; do
     [ ! -d "$group" ] || find "$group" -depth -type d -delete || exit
   done`;
-  return spawnSync("sh", ["-c", script, name]).status === 0;
+  const own = findCgroupDirectory("memory") ?? findCgroupDirectory("") ?? "/sys/fs/cgroup";
+  return spawnSync("sh", ["-c", script, name, own]).status === 0;
 }

@@ -29,21 +29,33 @@ export type MachineFault = "killed" | "silent";
 export class BenchMachine implements PeerHost {
   readonly address: string;
   readonly directory = mkdtempSync(join(tmpdir(), "m-"));
+  /** The number of its host. */
+  readonly at: number;
   readonly #hosts: BridgedHosts;
-  readonly #at: number;
   readonly #cgroups: ServerCgroups;
   #process: PeerProcess | undefined;
 
   constructor(hosts: BridgedHosts, at: number) {
     this.address = hosts.address(at);
     this.#hosts = hosts;
-    this.#at = at;
+    this.at = at;
     this.#cgroups = new ServerCgroups(`${BENCH_CGROUP}-${at}`);
+  }
+
+  /** The prefix for a command that shares only the machine's network. */
+  get inNetwork(): readonly string[] {
+    return this.#hosts.inside(this.at);
+  }
+
+  /** Call before `run`. */
+  limitMemory(bytes: number, socketBytes: number): void {
+    this.#cgroups.limitMemory(bytes);
+    this.#cgroups.limitSocketMemory(socketBytes);
   }
 
   /** Starts the machine's one server, now and after every `reboot`. */
   run(argv: readonly string[]): PeerProcess {
-    const inside = [...this.#cgroups.enter, ...this.#hosts.inside(this.#at), ...NAMESPACES];
+    const inside = [...this.#cgroups.enter, ...this.inNetwork, ...NAMESPACES];
     const log = join(this.directory, "log");
     this.#process = new PeerProcess([...inside, "sh", "-c", INIT, this.directory, ...argv], log);
     return this.#process;
@@ -54,7 +66,7 @@ export class BenchMachine implements PeerHost {
    * send no FIN, RST or ARP reply. Resolves when the fault has begun.
    */
   async fail(fault: MachineFault): Promise<void> {
-    if (fault === "silent") await this.#hosts.setCable(this.#at, "down");
+    if (fault === "silent") await this.#hosts.setCable(this.at, "down");
     const { pid } = must(this.#process, "a server");
     const init = Number.parseInt(readProc(`${pid}/task/${pid}/children`), 10);
     if (Number.isNaN(init)) this.#process?.kill();
@@ -70,7 +82,7 @@ export class BenchMachine implements PeerHost {
   /** Call after `fail`. No socket or firewall rule remains. */
   async reboot(): Promise<void> {
     await this.#process?.waitForExit();
-    await this.#hosts.reset(this.#at);
+    await this.#hosts.reset(this.at);
     await this.#process?.restart();
   }
 

@@ -8,7 +8,7 @@ import { canUseNamespaces } from "./isolation.ts";
 import { renderBenchmarksPage } from "./page.ts";
 import { type BenchSetup, measureForPage, type PublishedRun } from "./published-run.ts";
 import { BENCHMARKS } from "./registry.ts";
-import { listMissingRequirements, readProgramVersion } from "./requirements.ts";
+import { type BenchProgram, listMissingRequirements, readProgramVersion } from "./requirements.ts";
 import { runBenchmark } from "./runner.ts";
 import { SUMMARY_ROWS } from "./summary.ts";
 
@@ -17,9 +17,6 @@ const RESULTS_PATH = "docs/reference/benchmarks.json";
 /** A benchmark that hangs must not hold up the others. */
 const BENCHMARK_MS_MAX = 900_000;
 const PUBLISHED = Object.entries(BENCHMARKS).filter(([, { page }]) => page !== undefined);
-const REQUIREMENTS = [
-  ...new Set(PUBLISHED.flatMap(([, { needs = [], peers = [] }]) => [...needs, ...peers])),
-];
 
 /** Measures all benchmarks, or the named ones. The others keep their results. Returns problems. */
 export async function publishBenchmarks(
@@ -27,21 +24,23 @@ export async function publishBenchmarks(
   interrupt: AbortSignal,
 ): Promise<readonly string[]> {
   const all = PUBLISHED.map(([name]) => name);
+  const chosen = PUBLISHED.filter(([name]) => names.length === 0 || names.includes(name));
+  const requirements = chosen.flatMap(([, { needs = [], peers = [] }]) => [...needs, ...peers]);
+  const programs = [...new Set(requirements)].filter((name) => name !== "root");
   const obstacles = [
     ...names
       .filter((name) => !all.includes(name))
       .map((name) => `${name} is not one of ${all.join(", ")}`),
-    ...listMissingRequirements(REQUIREMENTS.filter((name) => name !== "root")),
+    ...listMissingRequirements(programs),
     // Outside a pid namespace, a cluster's daemons would count as other processes.
     ...(canUseNamespaces() ? [] : ["namespaces need root, unshare and ip: use sudo"]),
   ];
   if (obstacles.length > 0) return obstacles.map((text) => `Cannot publish: ${text}`);
-  const chosen = PUBLISHED.filter(([name]) => names.length === 0 || names.includes(name));
   const open = new Set(chosen.map(([name]) => name));
   console.error("Waiting for a quiet machine");
   const refusal = await measureForPage(Object.fromEntries(chosen), {
     ownPid: process.pid,
-    setup: describeSetup(),
+    setup: describeSetup(programs),
     readCpu: readCpuSnapshot,
     pause,
     interrupt,
@@ -74,7 +73,7 @@ function readSavedRun(): PublishedRun {
   return JSON.parse(readFileSync(RESULTS_PATH, "utf8"));
 }
 
-function describeSetup(): BenchSetup {
+function describeSetup(programs: readonly BenchProgram[]): BenchSetup {
   const output = (program: string, ...args: readonly string[]): string =>
     spawnSync(program, args).stdout?.toString().trim() ?? "";
   // A later change of the manual or of a benchmark does not make it another build.
@@ -82,9 +81,6 @@ function describeSetup(): BenchSetup {
   const isChanged = output("git", "status", "--porcelain", "packages", "scripts") !== "";
   const disk = output("findmnt", "--noheadings", "--output=FSTYPE", "--target", tmpdir());
   const memory = `${Math.round(totalmem() / 2 ** 30)} GiB of memory`;
-  const programs = REQUIREMENTS.flatMap((name) =>
-    name === "root" ? [] : `${name} ${readProgramVersion(name)}`,
-  );
   return {
     date: new Date().toISOString().slice(0, 10),
     skein: `commit ${commit}${isChanged ? " with uncommitted changes" : ""}`,
@@ -92,7 +88,7 @@ function describeSetup(): BenchSetup {
     software: [
       `Linux ${release().split("-")[0]}`,
       `Node.js ${process.versions.node}`,
-      ...programs,
+      ...programs.map((name) => `${name} ${readProgramVersion(name)}`),
     ].join(", "),
   };
 }

@@ -52,6 +52,16 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     page: { title: "Requests of a browser", method: BROWSER_METHOD },
     run: async ({ rounds }) => (await import("./browser.ts")).benchBrowser(rounds),
   },
+  "browser-paired": {
+    measures: "The requests of `browser`, in turns with the last release",
+    purpose: "Guards that a release does not slow the ingress",
+    argument: { counts: "rounds", full: 9, short: 5, max: 15 },
+    needs: ["crun", "h2load"],
+    run: async ({ rounds }) => {
+      const { prepareBaseline } = await import("./engines.ts");
+      await (await import("./browser.ts")).benchBrowser(rounds, prepareBaseline());
+    },
+  },
   balancing: {
     measures: "Three replicas on three nodes with the policy prefer-local, beside round robin",
     argument: { counts: "rounds", full: 9, short: 7, max: 15 },

@@ -5,11 +5,13 @@ import { COMPONENT_BENCHMARKS } from "./registry-component.ts";
 import { NETWORK_BENCHMARKS } from "./registry-network.ts";
 import { RELEASE_BENCHMARKS } from "./registry-release.ts";
 import { SCALE_BENCHMARKS } from "./registry-scale.ts";
+import { SITE_BENCHMARKS } from "./registry-site.ts";
 
 export const BENCHMARKS: Benchmarks = {
   ...CLUSTER_BENCHMARKS,
   ...RELEASE_BENCHMARKS,
   ...NETWORK_BENCHMARKS,
+  ...SITE_BENCHMARKS,
   ...SCALE_BENCHMARKS,
   ...COMPONENT_BENCHMARKS,
 };

@@ -16,6 +16,8 @@ const PROGRAMS = {
   haproxy: ["haproxy", "-v"],
   iperf3: ["iperf3", "--version"],
   iptables: ["iptables", "--version"],
+  nginx: ["nginx", "-v"],
+  openssl: ["openssl", "version"],
   pgbench: ["postgresql", "--version"],
   restic: ["restic", "version"],
   runc: ["runc", "--version"],

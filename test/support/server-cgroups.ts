@@ -63,13 +63,22 @@ export class ServerCgroups {
       mkdirSync(group);
       this.#directories.push(group);
       // Services inherit the group from systemd.
-      const init = readFileSync(join(this.#unified, "init.scope/cgroup.procs"), "utf8");
-      for (const pid of init.trim().split("\n")) writeFileSync(join(group, "cgroup.procs"), pid);
+      const init = join(this.#unified, "init.scope/cgroup.procs");
+      const pids = existsSync(init) ? readFileSync(init, "utf8").trim().split("\n") : [];
+      for (const pid of pids) writeFileSync(join(group, "cgroup.procs"), pid);
     }
 
     writeFileSync(join(group, isUnified ? "memory.max" : "memory.limit_in_bytes"), String(bytes));
     const events = join(group, isUnified ? "memory.events" : "memory.oom_control");
     return () => Number(/^oom_kill (\d+)/m.exec(readFileSync(events, "utf8"))?.[1]);
+  }
+
+  /** Version 1 counts TCP buffers apart from other memory. Call after `limitMemory`. */
+  limitSocketMemory(bytes: number): void {
+    for (const directory of this.#directories) {
+      const limit = join(directory, "memory.kmem.tcp.limit_in_bytes");
+      if (existsSync(limit)) writeFileSync(limit, String(bytes));
+    }
   }
 
   /** Runs `work` while no process of the groups runs. */
