@@ -85,6 +85,7 @@ nav:
       - operations/failures.md
       - operations/troubleshooting.md
       - operations/full-disk.md
+      - operations/shortages.md
       - operations/security.md
       - operations/leaked-secret.md
   - Reference:

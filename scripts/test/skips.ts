@@ -66,6 +66,11 @@ const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
 
 const WITH_CGROUP_V2: readonly AllowedSkip[] = [
   {
+    file: "test/machines/shortages.test.ts",
+    title: "a machine that runs short",
+    reason: "it needs cgroup v1",
+  },
+  {
     file: "test/images/priority.test.ts",
     title: "before the larger agent",
     reason: "it needs cgroup v1",

@@ -1,6 +1,7 @@
 /** The limit on published ports, on every route that can add one, and in the status. */
 import { listAt, textAt } from "@skein/cli/api/json-path";
 import { serviceId } from "@skein/common/ids";
+import { systemClock } from "@skein/common/system/system-clock";
 import { expect } from "chai";
 import {
   describeNode,
@@ -108,7 +109,7 @@ describe("engine-api: the limit on published ports", () => {
   });
 
   it("shows a limit that a node reports", async () => {
-    const limits = new DataPlaneFaults();
+    const limits = new DataPlaneFaults(systemClock());
     limits.record({ kind: "fault", name: "listen-addresses", isPresent: true });
     const description = { ...describeNode("edge"), faults: [...limits.list()] };
     cluster.apply({ ...joinNode("edge"), description });

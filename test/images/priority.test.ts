@@ -4,6 +4,8 @@ import { getPriority } from "node:os";
 import { join } from "node:path";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { skip } from "@skein/common/system/skip.testing";
+import { listChildGroups } from "@skein/worker/engine/limits/cgroup-files";
+import { countTaskKills } from "@skein/worker/engine/limits/memory-counters";
 import { defaultOomScore } from "@skein/worker/engine/limits/priority";
 import { expect } from "chai";
 import { NOBODY } from "../kernel/rootless.ts";
@@ -65,8 +67,8 @@ describe("the priority of tasks", function () {
       const script = `for n in $(seq 20); do ${hold} & done; wait`;
       await DockerCli.at(machine.socket).run(["run", "-d", "host", "sh", "-c", script]);
       await until(60_000, "the kernel kills three processes", () => {
-        const counters = fs.readFileSync(join(group, "memory.oom_control"), "utf8");
-        return Number(/^oom_kill (\d+)/m.exec(counters)?.[1]) >= 3;
+        const tasks = listChildGroups(group).flatMap(listChildGroups);
+        return tasks.some((task) => countTaskKills(task) >= 3);
       });
       expect((await machine.request("GET /_ping")).status).to.equal(200);
     });

@@ -203,6 +203,7 @@ async function stall(name: string, form: "thread" | "process" | "adopted") {
     writeFileSync(join(directory, `dataplane-${program}.mjs`), STALLING);
   }
   const stalls = createStalls();
+  const restarts: string[] = [];
   const replayedTo = new Set<string>();
   const start = async () => {
     const runner = startDataPlane({
@@ -211,7 +212,7 @@ async function stall(name: string, form: "thread" | "process" | "adopted") {
       identityDirectory: join(directory, "identity"),
       stalls,
       onCrash: (reason) => expect.fail(reason),
-      onRestart: () => undefined,
+      onRestart: (reason) => restarts.push(reason),
     });
     runner.onMessage(
       (message) => message.kind === "unreachable" && replayedTo.add(`${message.nodes}`),
@@ -234,6 +235,7 @@ async function stall(name: string, form: "thread" | "process" | "adopted") {
     await until(110_000, "an answer", () => dataPlane.check());
     // A new data plane may answer a ping before it has read the state.
     await dataPlane.check();
+    expect(restarts, "a stall is reported only once").to.deep.equal([]);
     return [...stalls.faults().map(({ problem }) => problem.replace(/,.*/, "")), replayedTo.size];
   } finally {
     await dataPlane.close(false);
@@ -247,6 +249,47 @@ async function stall(name: string, form: "thread" | "process" | "adopted") {
     rmSync(directory, { recursive: true, force: true });
   }
 }
+
+describe("a data plane of a previous agent", () => {
+  it("is reported when it is killed, but not when it ends as planned", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "skein-data-plane-"));
+    writeFileSync(join(directory, "dataplane-process.mjs"), STALLING);
+    const argument = {
+      config: CONFIG,
+      identityDirectory: join(directory, "identity"),
+      version: "",
+    };
+    const restarts: string[] = [];
+    const start = () =>
+      startDataPlane({
+        entry: pathToFileURL(join(directory, "worker.mjs")).href,
+        stalls: createStalls(),
+        onCrash: (reason) => expect.fail(reason),
+        onRestart: (reason) => restarts.push(reason),
+        ...argument,
+      });
+
+    let dataPlane = start();
+    try {
+      await dataPlane.ready;
+      for (const isPlanned of [true, false]) {
+        await dataPlane.close(true);
+        dataPlane = start();
+        await dataPlane.ready;
+
+        if (isPlanned) rmSync(join(directory, "data-plane.sock"));
+        killProcess(findDataPlanePid(argument), "SIGKILL");
+        await new Promise((resolve) => {
+          dataPlane.onMessage(({ kind }) => kind === "ready" && resolve(undefined));
+        });
+        expect(restarts).to.deep.equal(isPlanned ? [] : ["cause unknown"]);
+      }
+    } finally {
+      await dataPlane.close(false);
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+});
 
 describe("a data plane that does not answer", () => {
   it("is replaced if it is stopped or blocked, and left alone if it is busy", async () => {

@@ -40,6 +40,8 @@ export type ToHost =
   | { readonly kind: "run"; readonly argv: readonly string[] }
   /** Audits the kernel's state, and replies with the number of changes made so far. */
   | { readonly kind: "audit" }
+  /** Checks the firewall, and replies with the remedies. */
+  | { readonly kind: "firewall" }
   | { readonly kind: "close" };
 
 /** `ip netns exec` mounts the files under this directory over /etc for the command that it runs. */
@@ -73,6 +75,12 @@ async function handle(message: ToHost): Promise<unknown> {
     case "audit":
       await plane?.audit();
       return changes;
+    case "firewall":
+      await plane?.firewall.poll();
+      return plane?.firewall
+        .faults()
+        .map(({ remedy }) => remedy)
+        .join();
     case "close":
       dns?.close();
       for (const name of namespaceNames)

@@ -15,6 +15,7 @@ import {
   taskNamespaceName,
 } from "../../packages/worker/src/planes/kernel/names.ts";
 import type { NetworkPlaneTask } from "../../packages/worker/src/planes/plane.ts";
+import { until } from "../support/wait.ts";
 import { type Host, Machines, POOL } from "./machines.ts";
 import { PORT } from "./program.ts";
 
@@ -340,6 +341,29 @@ describe("kernel plane, five machines", function () {
       expect(await machines.request("client", request), how).to.deep.equal([...other, ...other]);
       await host.send({ kind: "run", argv: ["nft", "delete table ip foreign"] });
     }
+  });
+
+  it("reports a firewall that drops forwarded packets, until its remedy is applied", async () => {
+    const { host, networks } = task("db");
+    const connect = () => get("web.1", networks[0]?.address ?? "");
+    const check = async (): Promise<string> => String(await host.send({ kind: "firewall" }));
+    const chain = "add chain ip wall f { type filter hook forward priority 0; policy drop; }";
+    expect(await check()).to.equal("");
+    await host.send({ kind: "audit" });
+    const repairs = await host.send({ kind: "audit" });
+
+    await host.send({ kind: "run", argv: ["nft", `add table ip wall; ${chain}`] });
+    const dropped = connect();
+    const remedy = await until(60_000, "a fault", async () => (await check()) || undefined);
+    await host.send({ kind: "run", argv: ["sh", "-c", remedy.replace(/^.*?: /, "")] });
+    await dropped;
+
+    await until(60_000, "no fault", async () => {
+      await connect();
+      return (await check()) === "";
+    });
+    expect(await host.send({ kind: "audit" }), "counting changes no rule").to.equal(repairs);
+    await run(host, "nft delete table ip wall");
   });
 
   it("stays idle, repairs its own rules and routes, and keeps foreign ones", async () => {

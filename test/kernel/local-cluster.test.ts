@@ -75,13 +75,17 @@ for (const plane of ["kernel", "rootless"] as const) {
       expect(await traces(id)).to.have.length(plane === "kernel" ? 3 : 0);
     });
 
-    it("restarts the data plane process when it is killed", async () => {
+    it("restarts the data plane process when it is killed, and reports that", async () => {
       const { id } = cluster.node("worker-1");
       const [previous] = serving();
       killProcess(previous, "SIGKILL");
       await until(30_000, "there is another", () => serving().some((pid) => pid !== previous));
       await until(30_000, "the node answers by itself", async () => {
         return (await visit(cluster.node(id).address)).startsWith("Hello from web.1 ");
+      });
+      await until(30_000, "status has the problem", async () => {
+        const { bytes } = await cluster.request("GET /skein/v1/status");
+        return bytes.includes("proxy-restarted");
       });
     });
 

@@ -89,7 +89,7 @@ export function testContainers(guest: Guest, node: GuestNode): void {
 function testLimits(engine: GuestEngine, { isRoot }: GuestNode): void {
   it("find their limits at the top of /sys/fs/cgroup", async () => {
     expect(await engine.run("limited", READ_LIMITS, LIMITS)).to.equal(LIMITED);
-    expect(await engine.run("free", READ_LIMITS)).to.equal("0::/ max 100000 max max");
+    expect(await engine.run("free", READ_LIMITS)).to.match(/^0::\/ max 100000 max \d{3,}$/);
   });
 
   it("run an exec within their limits", async () => {

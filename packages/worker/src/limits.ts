@@ -121,3 +121,6 @@ export const ANONYMOUS_COPIES_MAX = 10;
 
 /** An image or a bundle is not evicted this soon after its use: a task may be about to hold it. */
 export const EVICTION_GRACE_MS = 10_000;
+
+/** Processes that tasks leave free, so that the node can replace them and an operator log in. */
+export const PROCESS_RESERVE_MAX = 512;

@@ -21,6 +21,9 @@ export const NO_STANDALONE_CONTAINERS: ContainerDeps["standalone"] = {
   },
   cgroups: {
     cpuDirectory: undefined,
+    findFolder: () => undefined,
+    limitProcesses: () => undefined,
+    onMemoryKill: () => undefined,
     checkResources: () => undefined,
     hasSwappiness: false,
     findFreezer: () => ({ ok: false, error: "no cgroups" }),

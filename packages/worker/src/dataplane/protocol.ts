@@ -13,6 +13,7 @@ import type { PortMap } from "@skein/common/model/port-map";
 import type { ServiceRoute, Transport } from "@skein/common/model/routes";
 import type { MessageFromRelayClient, RelayCall } from "@skein/common/wire/relay-messages";
 import type { DnsClientConfig } from "../dns/clients.ts";
+import type { PoolShortage } from "../pools/pool-monitor.ts";
 
 export interface PublishedPortId {
   readonly publishedPort: number;
@@ -192,6 +193,8 @@ export type MessageFromDataPlane =
   | FaultReport
   /** All services whose requests mostly fail, at every change. */
   | { readonly kind: "fault"; readonly name: "requests"; readonly services: readonly string[] }
+  /** All pools that have run short of late, at every change. */
+  | { readonly kind: "fault"; readonly name: "pools"; readonly shortages: readonly PoolShortage[] }
   | { readonly kind: "ready" }
   | { readonly kind: "withdrawn" }
   | { readonly kind: "cut-applied" }

@@ -26,7 +26,6 @@ import { StallReporter } from "../watchdog/stall-reports.ts";
 import { NodeDiagnosis } from "./check-node.ts";
 import { readWorkerOptions } from "./command-line.ts";
 import type { NodeContext } from "./context.ts";
-import { DataPlaneFaults } from "./data-plane-faults.ts";
 import { describeNode } from "./describe-node.ts";
 import type { ExitWatch } from "./exit-watch.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
@@ -152,8 +151,6 @@ function watchHost(
   { runtime, planes, paths }: Parts<"runtime" | "planes" | "paths">,
   { move, exits }: WorkerProcess,
 ): HostWatcher {
-  const served = new DataPlaneFaults();
-  planes.dataPlane.onMessage((message) => served.record(message));
   const { disks } = runtime.base.volumes.inventory;
   return new HostWatcher({
     stateDir,
@@ -166,7 +163,8 @@ function watchHost(
     findFaults: () => [
       ...disks.faults(),
       ...runtime.anonymousCopies.faults(),
-      ...served.list(planes.plane?.lastError),
+      ...runtime.shortages.faults(),
+      ...planes.faults.list(planes.plane?.lastError),
       ...paths.faults(),
     ],
   });

@@ -1,4 +1,5 @@
 /** What the data plane leaves unserved. It travels in the node's description. */
+import type { Clock } from "@skein/common/io/clock";
 import { PUBLISH_ADDRESSES_MAX } from "@skein/common/limits";
 import {
   LIMIT_CHECK,
@@ -6,10 +7,12 @@ import {
   PART_CHECK,
   REQUESTS_CHECK_PREFIX,
 } from "@skein/common/model/machine-fault";
-import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { FaultReport, MessageFromDataPlane } from "../dataplane/protocol.ts";
 import { VIP_PORTS_MAX } from "../limits.ts";
 import { NODE_VIPS_MAX } from "../planes/loopback/node-addresses.ts";
+import type { PoolShortage } from "../pools/pool-monitor.ts";
+import { describePoolShortages, describeProxyRestart } from "../shortages/proxy-shortages.ts";
+import { SHORTAGE_NOTICE_MS } from "../shortages/usage.ts";
 
 type FaultName = FaultReport["name"] | "start" | "network";
 
@@ -51,13 +54,29 @@ const FAULTS: Readonly<Record<FaultName, MachineFault>> = {
 
 export class DataPlaneFaults {
   readonly #faults = new Map<FaultName, MachineFault>();
+  readonly #clock: Clock;
   #failingServices: readonly string[] = [];
+  #shortages: readonly PoolShortage[] = [];
+  #restart: { readonly fault: MachineFault; readonly until: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  recordRestart(reason: string): void {
+    const fault = describeProxyRestart(reason, this.#shortages);
+    this.#restart = { fault, until: this.#clock.now() + SHORTAGE_NOTICE_MS };
+  }
 
   record(message: MessageFromDataPlane): void {
     // A new data plane knows nothing of its predecessor's requests. An old one reports again.
-    if (message.kind === "ready") this.#failingServices = [];
+    if (message.kind === "ready") {
+      this.#failingServices = [];
+      this.#shortages = [];
+    }
 
     if ("services" in message) this.#failingServices = message.services;
+    else if ("shortages" in message) this.#shortages = message.shortages;
     else if (message.kind === "fault") this.#set(message.name, message.isPresent, message.cause);
     else if (message.kind === "failed") this.#set("start", true, message.error);
     else if (message.kind === "ready") this.#set("start", false);
@@ -71,13 +90,19 @@ export class DataPlaneFaults {
       problem: `most of its requests to ${service} fail`,
       remedy: `Run: skein logs ${service}`,
     }));
-    return [...this.#faults.values(), ...failing];
+    const restart = this.#restart;
+    return [
+      ...this.#faults.values(),
+      ...(restart && this.#clock.now() < restart.until ? [restart.fault] : []),
+      ...describePoolShortages(this.#shortages),
+      ...failing,
+    ];
   }
 
   #set(name: FaultName, isPresent: boolean, cause?: string): void {
     const fault = FAULTS[name];
     const problem = cause === undefined ? fault.problem : `${fault.problem}: ${cause}`;
-    if (isPresent) this.#faults.set(name, { ...fault, problem: problem.slice(0, SHORT_TEXT_MAX) });
+    if (isPresent) this.#faults.set(name, { ...fault, problem });
     else this.#faults.delete(name);
   }
 }

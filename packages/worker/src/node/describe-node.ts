@@ -5,6 +5,7 @@ import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { PREFETCH_CAPABILITY } from "@skein/common/image/task-content";
 import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
 import { INGRESS_SETTINGS_CAPABILITY } from "@skein/common/model/ingress-settings";
+import type { MachineFault } from "@skein/common/model/machine-fault";
 import { EXTENDED_MOUNTS_CAPABILITY } from "@skein/common/model/mount";
 import {
   LIVE_RESTORE_CAPABILITY,
@@ -21,6 +22,7 @@ import {
   VOLUME_MOUNTS_CAPABILITY,
   VOLUME_OPTIONS_CAPABILITY,
 } from "@skein/common/model/volume-options";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { readHostKey } from "@skein/common/system/config/own-machine";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
@@ -65,7 +67,16 @@ export function describeNode(
       ...(findOwnInstallation() === undefined ? [] : [LIVE_RESTORE_CAPABILITY]),
       ...(checkVolumeMountSupport() === undefined ? [VOLUME_MOUNTS_CAPABILITY] : []),
     ],
-    ...(faults.length === 0 ? {} : { faults }),
+    ...(faults.length === 0 ? {} : { faults: faults.map(truncateFault) }),
     ...(config.apiPort === undefined ? {} : { apiAddress: `${config.address}:${config.apiPort}` }),
+  };
+}
+
+/** The leader would refuse the whole description for one long text. */
+function truncateFault({ check, problem, remedy }: MachineFault): MachineFault {
+  return {
+    check,
+    problem: problem.slice(0, SHORT_TEXT_MAX),
+    remedy: remedy.slice(0, SHORT_TEXT_MAX),
   };
 }

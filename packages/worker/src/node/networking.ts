@@ -15,11 +15,13 @@ import type { StallReporter } from "../watchdog/stall-reports.ts";
 import { CertificateRenewer } from "./certificate-renewer.ts";
 import { readNetworkOptions } from "./command-line.ts";
 import type { NodeContext } from "./context.ts";
+import { DataPlaneFaults } from "./data-plane-faults.ts";
 import { IdentityWatch } from "./identity-watch.ts";
 import { PeerAccess } from "./peer-access.ts";
 
 export interface Planes {
   readonly dataPlane: DataPlaneRunner;
+  readonly faults: DataPlaneFaults;
   /** Defined only if tasks get their own network namespaces. */
   readonly plane: NetworkPlane | undefined;
 }
@@ -34,18 +36,23 @@ export interface Peers {
 }
 
 export function openPlanes(
-  { stateDir: directory, entry, config, log, metrics }: NodeContext,
+  { stateDir: directory, entry, config, clock, log, metrics }: NodeContext,
   stalls: StallReporter,
   fatal: (reason: string) => never,
 ): Planes {
+  const faults = new DataPlaneFaults(clock);
   const dataPlane = startDataPlane({
     entry,
     config,
     stalls,
     identityDirectory: join(directory, "identity"),
     onCrash: (reason) => fatal(`the proxy exited: ${reason}`),
-    onRestart: (reason) => log.write("error", "proxy exited, restarting it", { reason }),
+    onRestart: (reason) => {
+      log.write("error", "proxy exited, restarting it", { reason });
+      faults.recordRestart(reason);
+    },
   });
+  dataPlane.onMessage((message) => faults.record(message));
   const post = dataPlane.post.bind(dataPlane);
   const sibling = join(directory, BRIDGES_DIRECTORY);
   const { bypassesFirewall, ...overlay } = readNetworkOptions();
@@ -59,7 +66,7 @@ export function openPlanes(
     bypassesFirewall,
     post,
   });
-  return { dataPlane, plane };
+  return { dataPlane, faults, plane };
 }
 
 export function connectPeers(

@@ -8,6 +8,7 @@ import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import type { PathDirectory, PathPeer } from "../discovery/path-peers.ts";
 import { isPathFault, PathSchedule, selectSharingNodes } from "../discovery/path-schedule.ts";
+import type { FirewallWatcher } from "../planes/kernel/shell/firewall-watcher.ts";
 import { KernelPlane } from "../planes/kernel/shell/kernel-plane.ts";
 import { checkPath, type PathCheckDeps, usesTunnel } from "./check-paths.ts";
 import type { NodeContext } from "./context.ts";
@@ -26,6 +27,7 @@ const READY_WAIT = { timeoutMs: 3000, intervalMs: 100 };
 export class PathWatcher {
   readonly #context: NodeContext;
   readonly #schedule = new PathSchedule();
+  readonly #firewall: FirewallWatcher | undefined;
   #deps: PathCheckDeps;
   /** Undefined before `start` and after `close`. */
   #directory: PathDirectory | undefined;
@@ -37,6 +39,7 @@ export class PathWatcher {
     const hasTunnel = plane instanceof KernelPlane && !config.local;
     const tunnel = hasTunnel ? new TunnelPaths(context, plane, network) : undefined;
     this.#context = context;
+    this.#firewall = hasTunnel ? plane.firewall : undefined;
     this.#deps = { config, network, reach, tunnel };
   }
 
@@ -65,7 +68,7 @@ export class PathWatcher {
   }
 
   faults(): readonly MachineFault[] {
-    return this.#schedule.faults();
+    return [...(this.#firewall?.faults() ?? []), ...this.#schedule.faults()];
   }
 
   gossipChanged(): void {
@@ -112,9 +115,10 @@ export class PathWatcher {
   #pollLater(): void {
     if (this.#directory === undefined) return;
     setTimeout(() => {
-      this.#poll()
-        .catch(this.#warn)
-        .finally(() => this.#pollLater());
+      void Promise.all([
+        this.#poll().catch(this.#warn),
+        this.#firewall?.poll().catch(this.#warn),
+      ]).finally(() => this.#pollLater());
     }, msUntilNextTick(PATH_POLL_MS)).unref();
   }
 

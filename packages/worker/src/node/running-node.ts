@@ -76,6 +76,7 @@ export async function startNode(
   const { context, runtime, content, peers, worker, machine, manager, api, closers } = node;
   const { stateDir, config, log, status } = context;
   closers.push(watchChecks(context, runtime.base.namespaces), startVolumeJobs(node));
+  closers.push(watchShortages(node));
   const managing = isMarkedRemoved(stateDir) ? undefined : manager.start(config);
   await startServing(node);
   node.paths.start(worker.pathDirectory);
@@ -161,6 +162,22 @@ function watchChecks({ config, events }: NodeContext, { checks }: TaskNamespaces
   const close = checks.watch(() => events.emit("described"));
   if (!config.local) void checks.checkContainers();
   return close;
+}
+
+function watchShortages({ runtime, worker, standalone }: RunningNode): () => void {
+  runtime.shortages.start([
+    {
+      kind: "service",
+      cgroups: runtime.cgroups,
+      findName: (taskId) => worker.task(taskId)?.assignment()?.serviceName,
+    },
+    {
+      kind: "container",
+      cgroups: standalone.cgroups,
+      findName: (taskId) => standalone.task(taskId)?.record.name,
+    },
+  ]);
+  return () => runtime.shortages.close();
 }
 
 function startVolumeJobs(node: RunningNode): () => void {

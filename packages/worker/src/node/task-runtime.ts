@@ -38,6 +38,7 @@ import { openNodeImageService } from "../images/open-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
 import { findAddressBlock, getRelayAddress } from "../planes/loopback/node-addresses.ts";
+import { ShortageWatcher } from "../shortages/shell/shortage-watcher.ts";
 import type { StallReporter } from "../watchdog/stall-reports.ts";
 import type { NodeContext } from "./context.ts";
 import { findManagerSocket } from "./context.ts";
@@ -57,6 +58,7 @@ export type EngineBase = Pick<
 export interface TaskRuntime {
   readonly base: EngineBase;
   readonly cgroups: Cgroups;
+  readonly shortages: ShortageWatcher;
   readonly engine: ProcessEngine;
   readonly anonymousCopies: AnonymousCopies;
   readonly watchdog: GuardProcessWatchdog;
@@ -97,6 +99,7 @@ export function openTaskRuntime(
     base,
     anonymousCopies,
     cgroups,
+    shortages: new ShortageWatcher({ clock, log }),
     keptFiles: openKeptFiles(stateDir, secrets, log),
     engine: createProcessEngine({
       ...base,

@@ -60,7 +60,9 @@ class DataPlaneProgram {
     // The worker that started this process may be gone, and its output with it.
     for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
     this.#listen();
-    process.on("exit", () => {
+    process.on("exit", (code) => {
+      // A socket that is left behind tells the agent of a crash.
+      if (code !== 0 && !this.#hasFailed) return;
       // During a handover, the other process uses the same socket path.
       if (this.#waiting === undefined && this.#early === undefined) this.#socketPath.clear();
     });

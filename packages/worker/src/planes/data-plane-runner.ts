@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -134,7 +134,7 @@ export interface DataPlaneRunnerOptions {
   readonly stalls: StallReporter;
   /** The thread ended unexpectedly, which is a bug. The worker must exit too. */
   readonly onCrash: (reason: string) => void;
-  /** The process exited because of a bug or a signal, and will be restarted. */
+  /** The process exited because of a bug or a signal, and will be restarted. Not for a stall. */
   readonly onRestart: (reason: string) => void;
 }
 
@@ -252,6 +252,10 @@ class DataPlaneProcess extends DataPlaneRunner {
   #link: MessageSocket | undefined;
   #child: ChildProcess | undefined;
   #isReady = false;
+  /** The last process that served is not a child of this agent, so its exit is not seen. */
+  #isAdopted = false;
+  /** The watchdog has killed the process, and reports that itself. */
+  #isStalled = false;
   /** The pause before the next restart. It doubles while the process keeps exiting early. */
   #backoffMs = DATA_PLANE_POLL_MS;
   #isBackingOff = false;
@@ -275,9 +279,11 @@ class DataPlaneProcess extends DataPlaneRunner {
     this.ready = new Promise((resolve) => {
       this.#failed = resolve;
       this.onMessage((message) => {
-        if (message.kind === "ready") this.#isReady = true;
-        if (message.kind === "ready") resolve(undefined);
         if (message.kind === "failed") resolve(message.error);
+        if (message.kind !== "ready") return;
+        this.#isReady = true;
+        this.#isAdopted = this.#child === undefined && !this.#isBackingOff;
+        resolve(undefined);
       });
     });
     this.#connect();
@@ -315,6 +321,7 @@ class DataPlaneProcess extends DataPlaneRunner {
   }
 
   protected kill(pid: number): void {
+    this.#isStalled = true;
     killProcess(pid, "SIGKILL");
   }
 
@@ -368,6 +375,11 @@ class DataPlaneProcess extends DataPlaneRunner {
   }
 
   #start(): void {
+    // A process that ends as planned removes its socket.
+    if (this.#isAdopted && existsSync(this.#socketPath.path)) this.#reportExit("cause unknown");
+    this.#isAdopted = false;
+    this.#isStalled = false;
+
     const child = spawn(process.execPath, this.#args(), {
       cwd: "/",
       detached: true,
@@ -394,9 +406,13 @@ class DataPlaneProcess extends DataPlaneRunner {
     child.once("close", (code, signal) => onExit(signal ?? `exit ${code}`));
   }
 
+  #reportExit(reason: string): void {
+    if (!this.#isStalled && reason !== "exit 0") this.#onRestart(reason);
+  }
+
   /** Without a pause, a process that ends at once would take a whole CPU. */
   #backOff(reason: string): void {
-    this.#onRestart(reason);
+    this.#reportExit(reason);
     this.#isBackingOff = true;
     setTimeout(() => {
       this.#isBackingOff = false;

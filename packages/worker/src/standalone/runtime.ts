@@ -54,7 +54,13 @@ export class StandaloneRuntime {
   >;
   readonly cgroups: Pick<
     StandaloneOptions["cgroups"],
-    "cpuDirectory" | "checkResources" | "hasSwappiness" | "findFreezer"
+    | "cpuDirectory"
+    | "checkResources"
+    | "hasSwappiness"
+    | "findFreezer"
+    | "findFolder"
+    | "limitProcesses"
+    | "onMemoryKill"
   >;
   readonly networks: StandaloneOptions["networks"];
   /** Undefined if the machine is in no cluster. */

@@ -9,6 +9,7 @@ import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/st
 import { findShortage } from "@skein/common/disk-policy";
 import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import { hasMessageCode } from "@skein/common/model/message-codes";
+import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -229,6 +230,7 @@ function findRemovedNodes(
 /** The local managers were examined directly. A majority may depend on joined ones too. */
 function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
   if (problem.kind === "process-stalled" || problem.kind === "no-majority") return true;
+  if (SHORTAGE_CHECKS.some((kind) => kind === problem.kind)) return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");
   return (

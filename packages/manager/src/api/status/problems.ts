@@ -12,6 +12,7 @@ import {
 } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
+import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
@@ -199,6 +200,8 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
       ...faultProblems(node, EVICTION_CHECK, "volume-evicted"),
       ...faultProblems(node, PART_CHECK, "node-degraded"),
       ...PATH_CHECKS.flatMap((check) => faultProblems(node, check, "path-dead")),
+      ...faultProblems(node, "firewall", "firewall-blocking"),
+      ...SHORTAGE_CHECKS.flatMap((check) => faultProblems(node, check, check)),
       ...voteProblems(node, raft),
       ...linkProblems(node),
       ...faultProblems(node, RECORDS_CHECK, "record-unreadable"),

@@ -2,7 +2,7 @@
 
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
-import type { Clock } from "@skein/common/io/clock";
+import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { LinkAcceptor, Listener, Network } from "@skein/common/io/network";
@@ -10,6 +10,7 @@ import { getListenHost, type NodeConfig } from "@skein/common/model/node-config"
 import type { MetricsRegistry } from "@skein/common/system/telemetry/metrics";
 import type { PoolMonitor } from "../../pools/pool-monitor.ts";
 import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
+import { reportPoolShortages } from "../../pools/shell/report-shortages.ts";
 import {
   DataPlane,
   type DataPlaneEffect,
@@ -90,6 +91,7 @@ export class DataPlaneHost {
   readonly #overlay: OverlayExtension | undefined;
   readonly #probes: PortProbes;
   readonly #addresses: ListenAddressWatcher;
+  readonly #shortageReports: Timer;
   #lastId = 0;
   #hasSuspectNodes = false;
 
@@ -116,7 +118,6 @@ export class DataPlaneHost {
       },
       countRequests: (taskId) => plane.openRequests(taskId),
     });
-    const { address } = config;
     this.#extension = options.extension ?? {};
     const { connector } = this.#extension;
     const tcp = { ...options.tcp, ...(connector && { connect: connector.connect }) };
@@ -129,7 +130,7 @@ export class DataPlaneHost {
     const { roundRobinPath, bodyDirectory } = options;
     const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
     this.#ingress = new Ingress({
-      address,
+      address: config.address,
       bodyDirectory,
       findService: (port, request) => plane.findService(port, request),
       monitor: options.monitor,
@@ -152,6 +153,7 @@ export class DataPlaneHost {
       conn.meter?.open(buffers, plane.findTaskService(task)),
     );
     this.#listener = this.#listen();
+    this.#shortageReports = this.#reportShortages();
   }
 
   #createStreamServer(
@@ -194,6 +196,13 @@ export class DataPlaneHost {
     });
   }
 
+  #reportShortages(): Timer {
+    const { monitor, clock, post } = this.#options;
+    return reportPoolShortages(monitor, clock, (shortages) =>
+      post({ kind: "fault", name: "pools", shortages }),
+    );
+  }
+
   #reportUnreachable(): void {
     if (!this.#hasSuspectNodes) return;
     this.#options.post({ kind: "unreachable", nodes: this.#dialer.unreachable() });
@@ -201,6 +210,7 @@ export class DataPlaneHost {
 
   /** Hands over to a successor: stops listening, and ends once open connections have drained. */
   retire(): void {
+    this.#shortageReports.cancel();
     this.#listener.close();
     this.#addresses.close();
     this.#ingress.retire();
@@ -307,6 +317,7 @@ export class DataPlaneHost {
   }
 
   #shut(): void {
+    this.#shortageReports.cancel();
     this.#addresses.close();
     this.#driver.close();
     this.#listener.close();

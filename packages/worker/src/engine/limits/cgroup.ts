@@ -9,8 +9,9 @@
  *   C2. Groups of other nodes of this machine are never touched: each node has a folder of its own.
  *   C3. Every task is in a group of the `cpu` controller, if the node has one, so that all tasks
  *       together compete with the agent as one.
- *   C4. A container has its own group of every controller, with or without a limit. It sees those
- *       groups in /sys/fs/cgroup, and must find its own usage and any later limit there.
+ *   C4. A task has its own group of every controller, with or without a limit. The node reads its
+ *       usage there. A container sees them in /sys/fs/cgroup, and must find any later limit there.
+ *   C5. Tasks cannot take the machine's last processes (process-budget.ts).
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -32,6 +33,9 @@ import { hasSystemd, isSystemdLingerEnabled } from "@skein/common/system/process
 import type { RunSpec } from "../engine.ts";
 import { describeSystemError } from "../process/resolve.ts";
 import { FREEZER_CONTROLS, type FreezerGroup } from "./freezer.ts";
+import { countTaskKills } from "./memory-counters.ts";
+import type { ProcessBudget } from "./process-budget.ts";
+import { applyProcessBudget, tryLimitProcesses } from "./process-limits.ts";
 import { type ContainerResources, isCpusetWithin, RESOURCE_UNLIMITED } from "./resources.ts";
 import { openSystemdTaskScope, SYSTEMD_TIMEOUT_MS } from "./systemd-scope.ts";
 
@@ -67,11 +71,14 @@ export class Cgroups {
   readonly #cpusetDirectory: string | undefined;
   /** The same in version 1's `freezer` hierarchy. */
   readonly #freezerDirectory: string | undefined;
+  readonly #proc: string;
+  #onMemoryKill: () => void = () => undefined;
 
   /** `name` names this node's cgroup. `proc` is this process's directory in /proc. */
   constructor(name: string, proc = PROC_SELF) {
     const unified = createUnified({ name, proc });
     this.#unified = unified;
+    this.#proc = proc;
     const cpuset = findCgroupDirectory("cpuset", proc);
     this.#cpusetDirectory = cpuset && join(cpuset, name);
     const freezer = findCgroupDirectory("freezer", proc);
@@ -92,7 +99,22 @@ export class Cgroups {
 
   /** The parent of the tasks' groups in the `cpu` controller. */
   get cpuDirectory(): string | undefined {
-    return this.#hierarchies.get("cpu")?.directory;
+    return this.findFolder("cpu");
+  }
+
+  findFolder(kind: CgroupController): string | undefined {
+    return this.#hierarchies.get(kind)?.directory;
+  }
+
+  /** Fits the limit of all tasks together to what other programs use now (C5). */
+  limitProcesses(): ProcessBudget | undefined {
+    const folder = this.findFolder("pids");
+    return folder === undefined ? undefined : applyProcessBudget(folder, this.#proc);
+  }
+
+  /** Calls `listener` when `readExitCause` finds a kill. The task's group still exists then. */
+  onMemoryKill(listener: () => void): void {
+    this.#onMemoryKill = listener;
   }
 
   /** Whether every task has a group. */
@@ -129,15 +151,11 @@ export class Cgroups {
 
   /** Reports whether the kernel killed a process of the task for lack of memory. */
   readExitCause(taskId: string): { readonly outOfMemory?: true } {
-    const hierarchy = this.#hierarchies.get("memory");
-    if (hierarchy === undefined) return {};
-    const file = hierarchy.version === 1 ? "memory.oom_control" : "memory.events";
-    try {
-      const counters = readFileSync(join(hierarchy.directory, taskId, file), "utf8");
-      return /^oom_kill [1-9]/m.test(counters) ? { outOfMemory: true } : {};
-    } catch {
-      return {}; // The task had no such group.
-    }
+    const folder = this.findFolder("memory");
+    if (folder === undefined || countTaskKills(join(folder, taskId)) === 0) return {};
+
+    this.#onMemoryKill();
+    return { outOfMemory: true };
   }
 
   /** Returns why a limit of the spec cannot be enforced, or undefined if all can. */
@@ -240,11 +258,12 @@ export class Cgroups {
     }
     // Asynchronous, because the kernel takes 10 ms to move a process.
     for (const directory of groups) await writeFile(join(directory, "cgroup.procs"), String(pid));
-    const cpu = this.cpuDirectory; // C3
-    const all = spec.image === undefined ? [] : this.#folders(); // C4
-    const wanted = [this.#trackingDirectory, cpu, ...all];
-    const folders = new Set(wanted.filter((path) => path !== undefined));
+    const folders = this.#folders(); // C3, C4
     await Promise.all([...folders].map((path) => this.#mark(join(path, spec.taskId), groups, pid)));
+
+    const [folder, budget] = [this.findFolder("pids"), this.limitProcesses()];
+    if (folder === undefined || budget === undefined || spec.limitPids !== undefined) return;
+    tryLimitProcesses(join(folder, spec.taskId), budget.taskMax);
   }
 
   /** Best effort: without this group the task still runs, and task-marks.ts can find it. */

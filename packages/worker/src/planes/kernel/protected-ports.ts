@@ -20,7 +20,7 @@ export function buildNftProtectedChain(input: NftRulesInput): readonly string[] 
     `ct original proto-dst { ${[...new Set(ports)].join(", ")} }`;
   return [
     "chain protect {",
-    "type filter hook forward priority filter - 1",
+    "type filter hook forward priority filter - 3",
     `meta l4proto tcp ct reply ip saddr ${node.pool} ${published} reject with tcp reset`,
     "}",
   ];

@@ -34,6 +34,7 @@ import {
   isRelayed,
 } from "./egress-rules.ts";
 import { listEncryptedBackends, listEncryptedNetworks } from "./encryption.ts";
+import { FORWARD_COUNTER_CHAINS } from "./firewall-check.ts";
 import {
   ENCRYPTED_DEVICE,
   encryptedFirewallMark,
@@ -78,7 +79,8 @@ export function buildNftRules(input: NftRulesInput): string {
   const tunnels = machines.length === 0 ? [] : [TUNNEL_GUARD, ENCRYPTED_GUARD];
   const guard = [GATEWAY_GUARD, ...tunnels].join("\n  ");
   const isRelaying = node.isRelaying === true;
-  const planeChains = node.isInner === true ? INNER_CHAINS : ENCRYPTED_CHAINS;
+  const planeChains =
+    node.isInner === true ? INNER_CHAINS : ENCRYPTED_CHAINS + FORWARD_COUNTER_CHAINS;
   const lines = [
     // The first line creates the table if it is missing, so that the delete never fails.
     table,
@@ -309,7 +311,7 @@ chain arrive {
   ARRIVE-GUARD
 }
 chain pass {
-  type filter hook forward priority filter
+  type filter hook forward priority filter - 2
   iifname ANY oifname != ANY ${REFUSAL} drop
   iifname "${TUNNEL_PATTERN}" oifname "${TUNNEL_PATTERN}" drop
   ct state established,related accept

@@ -48,6 +48,7 @@ import {
 import { buildNftProxyChains, PROXY_CHAIN } from "../proxy-address.ts";
 import { buildIpv6Rules, buildNftRules } from "../rules.ts";
 import { CoalescingRunner } from "./coalescing-runner.ts";
+import { FirewallWatcher } from "./firewall-watcher.ts";
 import { FlowReconciler } from "./flow-reconciler.ts";
 import {
   disableForwarding,
@@ -95,6 +96,7 @@ interface EndedTask {
 }
 
 export class KernelPlane implements NetworkPlane {
+  readonly firewall: FirewallWatcher;
   readonly #node: NodeNetworkConfig;
   readonly #log: Log;
   readonly #metrics: Metrics;
@@ -150,6 +152,7 @@ export class KernelPlane implements NetworkPlane {
     this.#tools = new NetTools(access);
     this.#namespaces = new NetworkNamespaces(this.#tools, node.id, node.gateway);
     this.#rules = new NftRuleTable(this.#tools, node.id);
+    this.firewall = new FirewallWatcher(this.#rules);
     const listTasks = () =>
       [...this.#tasks.values()].map((task) => ({ ...task, pid: this.#runs.getPid(task.taskId) }));
     this.#flows = new FlowReconciler({ node, tools: this.#tools, log, listTasks });

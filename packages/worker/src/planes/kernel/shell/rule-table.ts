@@ -54,6 +54,12 @@ export class NftRuleTable {
     return tables.includes(` ${NFT_TABLE_PREFIX}`);
   }
 
+  /** Empty if the table is missing. */
+  listCounters(): Promise<string> {
+    const args = ["list", "counters", "table", "ip", this.#name];
+    return this.#tools.run({ program: "nft", args }).catch(() => "");
+  }
+
   async #isModified(): Promise<boolean> {
     const now = await this.list();
     const before = this.#listing;
