@@ -305,8 +305,8 @@ describe("overlay networks with real sockets", function () {
 
   it("forward external names upstream, and report when no server responds", async () => {
     const [node] = nodes;
-    const { DnsForwarder: Forwarder } = await import(
-      "../../packages/worker/src/dns/shell/forwarder.ts"
+    const { createForwarder } = await import(
+      "../../packages/worker/src/dns/shell/forwarder.testing.ts"
     );
     const upstream = createSocket("udp4");
     upstream.bind(0, `${NET}.250`);
@@ -322,17 +322,19 @@ describe("overlay networks with real sockets", function () {
       "hex",
     );
     const dead = { address: node?.address ?? "", port: 1 };
-    const forwarder = new Forwarder(() => [dead, target], systemRandom());
+    const forwarder = createForwarder([dead, target]);
     const response = await new Promise<Uint8Array | undefined>((resolve) => {
-      forwarder.forward(query, 512, resolve);
+      forwarder.forward(query, 512, resolve, { service: "web" });
     });
     expect(
       Buffer.from(response ?? [])
         .toString("hex")
         .slice(0, 6),
     ).to.equal("beef81");
-    const none = new Forwarder(() => [dead], systemRandom());
-    const silence = await new Promise((resolve) => none.forward(query, 512, resolve));
+    const none = createForwarder([dead]);
+    const silence = await new Promise((resolve) =>
+      none.forward(query, 512, resolve, { service: "web" }),
+    );
     expect(silence).to.equal(undefined);
     upstream.close();
   });

@@ -48,7 +48,12 @@ describe("the socket broker", function () {
     const imports = `import "${HELPER}"; import fs from "node:fs";`;
     writeFileSync(program, `${imports} fs.writeFileSync(${pidFile}, "" + process.pid); ${code}`);
     const stalls = new StallReporter({ clock: systemClock(), log: silentLog, metrics: noMetrics });
-    broker = new SocketBroker(pathToFileURL(program), must(loadTcpBinding(), "handles"), stalls);
+    broker = new SocketBroker(
+      pathToFileURL(program),
+      must(loadTcpBinding(), "handles"),
+      stalls,
+      (address) => address,
+    );
     broker.enter([]);
   }
 
@@ -100,6 +105,18 @@ describe("the socket broker", function () {
       listener.close();
     };
     for (let round = 0; round < 5; round += 1) await Promise.all([mixed(), mixed(), mixed()]);
+  });
+
+  it("serves services in turn, and skips what is no longer wanted", async () => {
+    start();
+    const served: string[] = [];
+    const ask = async (service: string) => {
+      const claim = { service, isWanted: () => !served.includes("shop") };
+      (await broker.udp({ address: "127.0.0.1", port: 0 }, claim)).close();
+      served.push(service);
+    };
+    await Promise.allSettled([...Array.from({ length: 500 }, () => ask("blog")), ask("shop")]);
+    expect(served).to.include("shop").and.have.length.below(50);
   });
 
   it("has no socket to the machine without a host link", async () => {

@@ -11,14 +11,13 @@ import type { NetworkId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { ServiceRoute } from "@skein/common/model/routes";
-import { systemRandom } from "@skein/common/system/system-random";
 import type { MessageToDataPlane } from "../../packages/worker/src/dataplane/protocol.ts";
 import { DnsNameTable } from "../../packages/worker/src/dns/name-table.ts";
 import {
   buildNegativeResponse,
   resolveDnsQuestion,
 } from "../../packages/worker/src/dns/resolve.ts";
-import { DnsForwarder } from "../../packages/worker/src/dns/shell/forwarder.ts";
+import { createForwarder } from "../../packages/worker/src/dns/shell/forwarder.testing.ts";
 import { DnsServer } from "../../packages/worker/src/dns/shell/server.ts";
 import type { NodeNetworkConfig } from "../../packages/worker/src/planes/kernel/plan.ts";
 import { KernelPlane } from "../../packages/worker/src/planes/kernel/shell/kernel-plane.ts";
@@ -112,7 +111,8 @@ async function open(node: NodeNetworkConfig, running: readonly NetworkPlaneTask[
     answer: ({ question }, source) =>
       resolveDnsQuestion(names, { networks: dnsClients.get(source), rotation: 0 }, question) ??
       buildNegativeResponse(question, "nxdomain"),
-    forwarder: new DnsForwarder(() => [], systemRandom()),
+    forwarder: createForwarder(),
+    findService: (source) => source,
     log: silentLog,
     count: () => undefined,
   });

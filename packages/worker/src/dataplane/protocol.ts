@@ -109,7 +109,7 @@ export interface DnsClientMessage {
   readonly kind: "placed";
   readonly address: string;
   /** Absent: the task has ended. */
-  readonly client?: Pick<DnsClientConfig, "networks" | "servers" | "checkHosts">;
+  readonly client?: Pick<DnsClientConfig, "networks" | "servers" | "checkHosts" | "service">;
 }
 
 /** On the loopback plane: a task has entered or left its node's inner network. */

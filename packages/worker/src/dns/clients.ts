@@ -22,6 +22,8 @@ import { buildNegativeResponse, resolveDnsQuestion } from "./resolve.ts";
 export const CONTAINER_DNS_ADDRESS = "127.0.0.11";
 
 export interface DnsClientConfig {
+  /** The name of the task's service. */
+  readonly service?: string;
   readonly networks: readonly AttachedNetwork[];
   /** The servers of `--dns`. */
   readonly servers?: readonly string[] | undefined;
@@ -69,6 +71,11 @@ export class DnsClients {
 
   has(source: string): boolean {
     return this.#clients.has(source);
+  }
+
+  /** The account that pays for a source in shared pools. An unknown source has its own. */
+  findService(source: string): string {
+    return this.#clients.get(source)?.service ?? source;
   }
 
   clear(): void {

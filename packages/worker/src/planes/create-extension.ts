@@ -11,6 +11,7 @@ import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import type { TcpBackend } from "../dataplane/shell/sockets/conn.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import type { DnsServerOptions } from "../dns/shell/server.ts";
+import type { PoolMonitor } from "../pools/pool-monitor.ts";
 import type { OwnNode } from "./loopback/direct-routes.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
 import { OverlayServices } from "./loopback/overlay.ts";
@@ -28,24 +29,27 @@ export interface PlaneExtensionOptions {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly monitor: PoolMonitor;
   readonly post: (message: MessageFromDataPlane) => void;
 }
 
 export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneExtension {
   const { config, network, ...shared } = options;
   const { nodeId: self, address, plane = "loopback", taskPool: pool = "" } = config;
-  const { log, metrics } = shared;
+  const { clock, log, metrics, monitor } = shared;
   const frames = new FrameTunnel({ address, network, ...shared });
   // Nodes with loopback addresses share one host, so on the kernel plane no traffic leaves it.
   if (plane === "kernel" && !address.startsWith("127.")) frames.connectToHostNetwork();
   let skipsOutboundTimeout = false;
   const hasTimeout = (): boolean => !skipsOutboundTimeout;
-  const inner = { entry: import.meta.url, address, tunnel: frames, hasTimeout, log, metrics };
+  let overlay: OverlayServices | undefined;
+  const findService = (task: string): string => overlay?.findService(task) ?? task;
+  const egress = { hasTimeout, findService, monitor, clock };
+  const inner = { entry: import.meta.url, address, tunnel: frames, log, metrics, ...egress };
   const access = plane === "rootless" ? new InnerNetworkAccess(inner) : undefined;
   const broker = access?.broker;
   const connector =
     plane === "loopback" ? new LoopbackPlaneConnector(shared.tcp, inner) : undefined;
-  let overlay: OverlayServices | undefined;
   const parts = () => [overlay, connector?.gateway, access];
   return {
     connector: access?.connector ?? connector,

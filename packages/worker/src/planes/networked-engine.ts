@@ -7,6 +7,7 @@ import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { sharesNodeNetwork } from "../agent/address.ts";
+import { toServiceName } from "../agent/service-name.ts";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type { DnsClientMessage } from "../dataplane/protocol.ts";
 import type { FlowPlane } from "../discovery/task-end-watcher.ts";
@@ -91,7 +92,7 @@ export class NetworkedEngine implements TaskEngine {
     const { taskId, hostAddress: address, networks = [] } = spec;
     if (address === undefined) return this.#engine.prepare(spec);
     this.#addresses.set(taskId, address);
-    const client = { networks, servers: spec.names?.servers };
+    const client = { networks, servers: spec.names?.servers, service: toServiceName(spec.name) };
     this.#unchecked.set(taskId, { kind: "placed", address, client });
     this.#post({ kind: "placed", address, client });
     if (sharesNodeNetwork(address)) return this.#engine.prepare(spec);

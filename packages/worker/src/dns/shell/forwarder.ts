@@ -2,20 +2,26 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { readFileSync } from "node:fs";
 import { connect, isIP, isIPv6, type Socket } from "node:net";
+import type { Clock } from "@skein/common/io/clock";
 import type { Random } from "@skein/common/io/random";
 import { DNS_TCP_BYTES_MAX } from "../../limits.ts";
+import type { PoolMonitor } from "../../pools/pool-monitor.ts";
+import type { ServiceClaim } from "../../pools/service-turns.ts";
+import { PoolGate } from "../../pools/shell/pool-gate.ts";
 import type { DnsUpstream } from "../clients.ts";
+import { DNS_FORWARDS_MAX, DNS_WAIT_MS_MAX } from "../limits.ts";
 
 /** Timeout for one upstream DNS server, after which the next is asked. */
 const DNS_FORWARD_MS = 2000;
 /** Upstream servers asked in turn: as many as resolv.conf allows. */
 const DNS_UPSTREAMS_MAX = 3;
-/** Forwarded DNS queries in flight. Further ones are refused. */
-const DNS_FORWARDS_MAX = 1024;
 
 /** Creates sockets in the tasks' network namespace, where that is not the node's. */
 export interface DnsDialer {
-  udp(at: { readonly address: string; readonly port: number }): Promise<UdpSocket>;
+  udp(
+    at: { readonly address: string; readonly port: number },
+    claim?: ServiceClaim,
+  ): Promise<UdpSocket>;
   connect(
     host: string,
     port: number,
@@ -25,11 +31,14 @@ export interface DnsDialer {
 
 /** Where a query goes. The default is the machine's servers. */
 export interface DnsRoute {
+  /** The service that asks. */
+  readonly service: string;
   readonly upstreams?: readonly DnsUpstream[] | undefined;
   readonly dialer?: DnsDialer | undefined;
 }
 
 interface Request {
+  readonly service: string;
   readonly query: Uint8Array;
   readonly maxBytes: number;
   readonly dialer: DnsDialer | undefined;
@@ -59,25 +68,36 @@ function readUpstreams(own: string, path: string): readonly DnsUpstream[] {
     .map((address) => ({ address, port: 53 }));
 }
 
+export interface DnsForwarderDeps {
+  readonly random: Random;
+  readonly clock: Clock;
+  readonly monitor: PoolMonitor;
+}
+
 export class DnsForwarder {
   readonly #upstreams: Upstreams;
   readonly #random: Random;
-  #inFlight = 0;
+  readonly #gate: PoolGate;
 
-  constructor(upstreams: Upstreams, random: Random) {
+  constructor(upstreams: Upstreams, { random, clock, monitor }: DnsForwarderDeps) {
     this.#upstreams = upstreams;
     this.#random = random;
+    const queue = { waitingMax: DNS_FORWARDS_MAX, waitMsMax: DNS_WAIT_MS_MAX };
+    this.#gate = new PoolGate({ name: "dns", limit: DNS_FORWARDS_MAX, clock, monitor, ...queue });
   }
 
   /** `done` gets the answer with the client's original id, or undefined if no server answers. */
-  forward(query: Uint8Array, maxBytes: number, done: Done, route: DnsRoute = {}): void {
-    if (this.#inFlight >= DNS_FORWARDS_MAX) return done(undefined);
-    this.#inFlight += 1;
-    const { upstreams = this.#upstreams(), dialer } = route;
-    this.#try(upstreams.slice(0, DNS_UPSTREAMS_MAX), { query, maxBytes, dialer }, (answer) => {
-      this.#inFlight -= 1;
-      done(answer);
-    });
+  forward(query: Uint8Array, maxBytes: number, done: Done, route: DnsRoute): void {
+    const { service, dialer } = route;
+    const admitted = (): void => {
+      const upstreams = (route.upstreams ?? this.#upstreams()).slice(0, DNS_UPSTREAMS_MAX);
+      this.#gate.pool.take(service);
+      this.#try(upstreams, { service, query, maxBytes, dialer }, (answer) => {
+        this.#gate.release(service);
+        done(answer);
+      });
+    };
+    this.#gate.enter(service, { admitted, refused: () => done(undefined) });
   }
 
   #try([upstream, ...others]: readonly DnsUpstream[], request: Request, done: Done): void {
@@ -103,7 +123,7 @@ export class DnsForwarder {
 
 /** One query to one server. `done` is called once, when the time is up at the latest. */
 function exchange(upstream: DnsUpstream, request: Request, done: Done): void {
-  const { query, maxBytes, dialer } = request;
+  const { service, query, maxBytes, dialer } = request;
   let isOver = false;
   let close = (): void => undefined;
   const end: Done = (answer) => {
@@ -114,10 +134,11 @@ function exchange(upstream: DnsUpstream, request: Request, done: Done): void {
     done(answer);
   };
   const timer = setTimeout(() => end(undefined), DNS_FORWARD_MS);
+  const claim = { service, isWanted: (): boolean => !isOver };
   const started =
     maxBytes >= DNS_TCP_BYTES_MAX
       ? openTcp(upstream, dialer).then((socket) => askOverTcp(socket, query, end))
-      : openUdp(upstream, dialer).then((socket) => askOverUdp(socket, upstream, query, end));
+      : openUdp(upstream, dialer, claim).then((socket) => askOverUdp(socket, upstream, query, end));
   started.then(
     (closeSocket) => {
       close = closeSocket;
@@ -127,8 +148,12 @@ function exchange(upstream: DnsUpstream, request: Request, done: Done): void {
   );
 }
 
-function openUdp({ address }: DnsUpstream, dialer: DnsDialer | undefined): Promise<UdpSocket> {
-  if (dialer !== undefined) return dialer.udp({ address: "0.0.0.0", port: 0 });
+function openUdp(
+  { address }: DnsUpstream,
+  dialer: DnsDialer | undefined,
+  claim: ServiceClaim,
+): Promise<UdpSocket> {
+  if (dialer !== undefined) return dialer.udp({ address: "0.0.0.0", port: 0 }, claim);
   return Promise.resolve(createSocket(isIPv6(address) ? "udp6" : "udp4"));
 }
 

@@ -4,12 +4,11 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Log, silentLog } from "@skein/common/io/log";
-import { systemRandom } from "@skein/common/system/system-random";
 import { expect } from "chai";
 import type { DnsDecision } from "../clients.ts";
 import type { DnsQuery } from "../message.ts";
 import { buildNegativeResponse } from "../resolve.ts";
-import { DnsForwarder } from "./forwarder.ts";
+import { createForwarder } from "./forwarder.testing.ts";
 import { DnsServer } from "./server.ts";
 
 describe("a DNS server that forwards with a fallback", () => {
@@ -23,9 +22,11 @@ describe("a DNS server that forwards with a fallback", () => {
     const socket: Socket = createSocket("udp4").bind(0, "127.0.0.1");
     await once(socket, "listening");
     const sockets = { udp: async () => socket, server: async () => createServer(), connect() {} };
-    const forwarder = new DnsForwarder(() => [], systemRandom());
+    const forwarder = createForwarder();
     const options = { address: "127.0.0.1", port: 0, log: silentLog, count: () => undefined };
-    servers.push(new DnsServer({ ...options, sockets, forwarder, answer }));
+    servers.push(
+      new DnsServer({ ...options, sockets, forwarder, answer, findService: () => "web" }),
+    );
     return socket.address().port;
   }
 
@@ -61,7 +62,8 @@ describe("a DNS server whose port is in use", () => {
       address: "127.0.0.1",
       port,
       answer: ({ question }) => buildNegativeResponse(question, "nxdomain"),
-      forwarder: new DnsForwarder(() => [], systemRandom()),
+      forwarder: createForwarder(),
+      findService: () => "web",
       log,
       count: () => undefined,
     });

@@ -3,13 +3,13 @@ import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dg
 import { createServer, type Server, type Socket } from "node:net";
 import type { Log } from "@skein/common/io/log";
 import { DNS_TCP_BYTES_MAX, DNS_UDP_BYTES_MIN, OVERLAY_RETRY_MS } from "../../limits.ts";
+import { SharedPool } from "../../pools/shared-pool.ts";
 import type { DnsDecision } from "../clients.ts";
+import { DNS_CONNECTIONS_MAX } from "../limits.ts";
 import type { DnsQuery, DnsResponse } from "../message.ts";
 import { decodeDnsQuery, encodeDnsError, encodeDnsResponse } from "../message.ts";
 import type { DnsDialer, DnsForwarder } from "./forwarder.ts";
 
-/** TCP connections of DNS clients. Further ones are closed. */
-const DNS_CONNECTIONS_MAX = 64;
 /** A TCP client that is silent for this long is closed. */
 const DNS_IDLE_MS = 10_000;
 /** Attempts to bind a port that is in use. The previous data plane may still be exiting. */
@@ -34,6 +34,8 @@ export interface DnsServerOptions {
   /** Exchanges an address for the listening socket of the previous data plane, if it left one. */
   readonly claim?: ((at: TcpAddress) => TcpAddress) | undefined;
   readonly forwarder: DnsForwarder;
+  /** The account that pays for a source's queries and connections. */
+  readonly findService: (source: string) => string;
   /** The source of the server's sockets. If absent, it binds in this process's own namespace. */
   readonly sockets?: DnsSockets | undefined;
   readonly log: Log;
@@ -45,6 +47,7 @@ export interface DnsServerOptions {
 export class DnsServer {
   readonly #options: DnsServerOptions;
   readonly #connections = new Set<Socket>();
+  readonly #connectionPool = new SharedPool(DNS_CONNECTIONS_MAX);
   #udp: UdpSocket | undefined;
   #isUdpBound = false;
   #tcp: Server | undefined;
@@ -172,14 +175,19 @@ export class DnsServer {
   /** Each message has a length prefix. A client may pipeline several. */
   #connection(socket: Socket): void {
     const source = socket.remoteAddress ?? "";
-    if (!this.#allows(source) || this.#connections.size >= DNS_CONNECTIONS_MAX) {
+    const service = this.#options.findService(source);
+    if (!this.#allows(source) || !this.#connectionPool.hasRoom(service)) {
       return void socket.destroy();
     }
     this.#connections.add(socket);
+    this.#connectionPool.take(service);
     let pending = Buffer.alloc(0);
     socket.setTimeout(DNS_IDLE_MS, () => socket.destroy());
     socket.on("error", () => undefined);
-    socket.on("close", () => this.#connections.delete(socket));
+    socket.on("close", () => {
+      this.#connections.delete(socket);
+      this.#connectionPool.release(service);
+    });
     socket.on("data", (chunk) => {
       pending = Buffer.concat([pending, chunk]);
       while (pending.length >= 2 && pending.length >= 2 + pending.readUInt16BE(0)) {
@@ -206,7 +214,7 @@ export class DnsServer {
     source: string,
     client: { maxBytes(query: DnsQuery): number; reply(answer: Uint8Array): void },
   ): void {
-    const { answer: resolve, forwarder, count, sockets: dialer } = this.#options;
+    const { answer: resolve, forwarder, findService, count, sockets: dialer } = this.#options;
     const query = decodeDnsQuery(bytes);
     if (!query.ok) {
       count("malformed");
@@ -244,7 +252,11 @@ export class DnsServer {
       count("forwarded");
       client.reply(outcome);
     };
-    forwarder.forward(bytes, maxBytes, onOutcome, { upstreams, dialer });
+    forwarder.forward(bytes, maxBytes, onOutcome, {
+      service: findService(source),
+      upstreams,
+      dialer,
+    });
   }
 }
 

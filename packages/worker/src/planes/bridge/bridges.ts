@@ -11,6 +11,7 @@ import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { getGatewayAddress } from "../../agent/address.ts";
 import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
@@ -18,6 +19,7 @@ import type { DnsQuestion } from "../../dns/message.ts";
 import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import type { RunSpec } from "../../engine/engine.ts";
+import { PoolMonitor } from "../../pools/pool-monitor.ts";
 import { InnerGateway } from "../rootless/gateway.ts";
 import { LazyNetworkPlane } from "../rootless/lazy-plane.ts";
 import type { TaskUdpSocket } from "../rootless/socket-broker.ts";
@@ -197,13 +199,17 @@ export class BridgeNetworks {
 
   #enter(nsenterArgs: readonly string[]): void {
     this.#gateway?.close();
+    const deps = { clock: systemClock(), random: systemRandom(), monitor: new PoolMonitor() };
     this.#gateway = new InnerGateway(nsenterArgs, {
       ...this.#options,
+      ...deps,
+      // Each container has an account of its own.
+      findService: (address) => address,
       address: ADDRESS,
       isPrivate: this.#filter?.isPrivate,
       hasTimeout: () => this.#options.skipsOutboundTimeout !== true,
       answer: ({ question }, source) => this.#answer(question, source),
-      forwarder: new DnsForwarder(readSystemDnsUpstreams(GATEWAY), systemRandom()),
+      forwarder: new DnsForwarder(readSystemDnsUpstreams(GATEWAY), deps),
     });
   }
 }

@@ -11,6 +11,7 @@ import type { Random } from "@skein/common/io/random";
 import type { PlaneName } from "@skein/common/model/cluster";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { getGatewayAddress, isInSubnet, sharesNodeNetwork } from "../../agent/address.ts";
+import { toServiceName } from "../../agent/service-name.ts";
 import type {
   DnsClientMessage,
   LocalTask,
@@ -27,6 +28,7 @@ import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { DnsSources } from "../../dns/sources.ts";
+import type { PoolMonitor } from "../../pools/pool-monitor.ts";
 import type { EgressDestination } from "../kernel/egress-rules.ts";
 import { HOST_LINK_RANGE } from "../kernel/names.ts";
 import { isMachineAddress } from "../machine-addresses.ts";
@@ -52,6 +54,7 @@ export interface OverlayOptions extends Pick<SharedNetworkOptions, "node" | "dir
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly monitor: PoolMonitor;
   readonly post: (message: MessageFromDataPlane) => void;
   /** Set when the tasks run in a different network namespace from the node. */
   readonly broker?: SocketBroker | undefined;
@@ -83,7 +86,7 @@ export class OverlayServices {
 
   constructor(options: OverlayOptions) {
     this.#options = options;
-    const { clock, address, plane, dns, claim, random, log, metrics, post, broker } = options;
+    const { clock, address, plane, dns, claim, log, metrics, post, broker } = options;
     this.#isShared = plane === "loopback";
     const tcp = {
       ...options.tcp,
@@ -99,7 +102,7 @@ export class OverlayServices {
     this.#watcher = new ListeningPortWatcher(clock, (taskId, ports) =>
       post({ kind: "listens", taskId, ports }),
     );
-    const forwarder = new DnsForwarder(readSystemDnsUpstreams(dns.address), random);
+    const forwarder = new DnsForwarder(readSystemDnsUpstreams(dns.address), options);
     options.connector?.serve({
       answer: ({ question }, source) => this.#answerInner(question, source),
       forwarder,
@@ -108,6 +111,7 @@ export class OverlayServices {
     const shared: Omit<DnsServerOptions, "address" | "port"> = {
       answer: ({ question }, source) => this.#dnsClients.decide(this.#names, question, source),
       claim,
+      findService: (source) => this.findService(source),
       forwarder,
       log,
       count: (outcome) => metrics.count("skein_dns_queries_total", 1, { outcome }),
@@ -136,6 +140,10 @@ export class OverlayServices {
     // A new agent sends this message, so a restart of the node tries a taken port again.
     for (const server of this.#dns) server.retry();
     this.#listen();
+  }
+
+  findService(address: string): string {
+    return this.#dnsClients.findService(address);
   }
 
   findDirectTarget(address: string): string | undefined {
@@ -226,7 +234,7 @@ export class OverlayServices {
   #task(task: LocalTask): void {
     this.#tasks.set(task.taskId, task);
     const { networks = [], dnsServers: servers } = task;
-    this.#setClient(task.hostAddress, { networks, servers });
+    this.#setClient(task.hostAddress, { networks, servers, service: toServiceName(task.name) });
     if (task.networks !== undefined) {
       this.#watcher.put(task.taskId, { address: task.hostAddress, pid: task.pid });
       // After adoption, the table may have come before the task.

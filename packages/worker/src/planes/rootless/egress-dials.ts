@@ -5,9 +5,12 @@
  *
  * Invariants:
  *   E1. A SYN returns to the kernel only while a connection to its destination is open.
- *   E2. A SYN causes one dial, however often the task sends it.
- *   E3. A connection that the proxy does not take is closed after `EGRESS_CLAIM_MS`.
+ *   E2. A SYN has one dial at a time, however often the task sends it.
+ *   E3. An attempt ends `EGRESS_CLAIM_MS` after its last SYN or its connection, unless the proxy
+ *       takes it. A task that gives up sends nothing. One that still waits sends another SYN.
+ *   E4. An attempt holds one place of its service from its dial on. `take` passes that place on.
  */
+import type { SharedPool } from "../../pools/shared-pool.ts";
 import { isNonLoopback } from "../kernel/egress-rules.ts";
 import {
   encodeResetFrame,
@@ -19,7 +22,7 @@ import {
   UNREACHABLE_CODES,
 } from "./packet.ts";
 
-/** How long an outbound connection waits for its task's handshake. The task may have given up. */
+/** How long an attempt waits for its task's next packet. The task may have given up. */
 export const EGRESS_CLAIM_MS = 5000;
 
 /** The ICMP code that gives a task the same error. Other errors are passed on as a reset. */
@@ -34,25 +37,45 @@ interface Cancellable {
   cancel(): void;
 }
 
+interface GatedWork {
+  admitted(): void;
+  refused(): void;
+}
+
+/** What the dials need of a `PoolGate`. */
+interface Gate {
+  readonly pool: SharedPool;
+  enter(service: string, work: GatedWork): void;
+  cancel(service: string, work: GatedWork): void;
+  release(service: string): void;
+}
+
 export interface EgressDialsDeps<Connection> {
   /** This host's inner address. */
   readonly self: string;
   /** Calls `done` later, and once. An error is a text such as "connect ECONNREFUSED …". */
-  dial(to: SocketAddress, done: (result: Connection | string) => void): Cancellable;
+  dial(
+    to: SocketAddress,
+    service: string,
+    done: (result: Connection | string) => void,
+  ): Cancellable;
   close(connection: Connection): void;
   /** Passes a frame to the kernel. */
   deliver(frame: Uint8Array): void;
   after(ms: number, run: () => void): Cancellable;
-  /** False while the proxy is at its limit of connections. */
-  hasRoom(): boolean;
+  readonly gate: Gate;
+  findService(address: string): string;
 }
 
-interface Attempt<Connection> {
+interface Attempt<Connection> extends GatedWork {
+  readonly service: string;
   /** The latest SYN. A task may reuse its port with another sequence number. */
   syn: SynSegment;
-  /** The dial, and then the timer of E3. */
-  pending: Cancellable | undefined;
-  connection: Connection | undefined;
+  /** The timer of E3. */
+  expiry?: Cancellable;
+  /** Absent while the attempt waits for room. */
+  dial?: Cancellable;
+  connection?: Connection;
 }
 
 export class EgressDials<Connection extends object> {
@@ -66,46 +89,67 @@ export class EgressDials<Connection extends object> {
     this.#deps = deps;
   }
 
-  count(): number {
-    return this.#attempts.size;
-  }
-
   receive(syn: SynSegment): void {
-    const { self, deliver, dial, hasRoom } = this.#deps;
+    const { self, deliver, gate, findService } = this.#deps;
+    if (!isNonLoopback(syn.to.address)) return deliver(encodeResetFrame(syn, self));
+
     const known = this.#attempts.get(attemptKey(syn));
     if (known !== undefined) {
       known.syn = syn; // E2
+      this.#renew(known);
       if (known.connection !== undefined) deliver(encodeSynFrame(syn, self));
       return;
     }
-    if (!isNonLoopback(syn.to.address) || !hasRoom()) return deliver(encodeResetFrame(syn, self));
-    const attempt: Attempt<Connection> = { syn, pending: undefined, connection: undefined };
+
+    const attempt: Attempt<Connection> = {
+      service: findService(syn.from.address),
+      syn,
+      admitted: () => this.#dial(attempt),
+      refused: () => this.#fail(attempt, "connect ECONNREFUSED"),
+    };
     this.#attempts.set(attemptKey(syn), attempt);
-    attempt.pending = dial(syn.to, (result) =>
-      typeof result === "string" ? this.#fail(attempt, result) : this.#admit(attempt, result),
-    );
+    this.#renew(attempt);
+    gate.enter(attempt.service, attempt);
   }
 
   /**
    * Takes the connection for a client that the proxy has accepted. The proxy does not see the
    * task's address, and NAT may have changed its port. Any connection to `to` will do then.
    */
-  take(to: SocketAddress, fromPort: number): Connection | undefined {
+  take(
+    to: SocketAddress,
+    fromPort: number,
+  ): { readonly service: string; readonly connection: Connection } | undefined {
     const waiting = [...(this.#connected.get(formatSocketAddress(to)) ?? [])];
     const attempt = waiting.find(({ syn }) => syn.from.port === fromPort) ?? waiting[0];
-    if (attempt !== undefined) this.#forget(attempt);
-    return attempt?.connection;
+    if (attempt?.connection === undefined) return undefined;
+
+    this.#forget(attempt);
+    return { service: attempt.service, connection: attempt.connection };
   }
 
   shut(): void {
     for (const attempt of this.#attempts.values()) this.#abandon(attempt);
   }
 
+  /** E3. */
+  #renew(attempt: Attempt<Connection>): void {
+    attempt.expiry?.cancel();
+    attempt.expiry = this.#deps.after(EGRESS_CLAIM_MS, () => this.#abandon(attempt));
+  }
+
+  #dial(attempt: Attempt<Connection>): void {
+    this.#deps.gate.pool.take(attempt.service); // E4
+    attempt.dial = this.#deps.dial(attempt.syn.to, attempt.service, (result) =>
+      typeof result === "string" ? this.#fail(attempt, result) : this.#admit(attempt, result),
+    );
+  }
+
   #admit(attempt: Attempt<Connection>, connection: Connection): void {
-    const { self, deliver, after } = this.#deps;
+    const { self, deliver } = this.#deps;
     const destination = formatSocketAddress(attempt.syn.to);
     attempt.connection = connection;
-    attempt.pending = after(EGRESS_CLAIM_MS, () => this.#abandon(attempt)); // E3
+    this.#renew(attempt);
     this.#connected.set(destination, (this.#connected.get(destination) ?? new Set()).add(attempt));
     deliver(encodeSynFrame(attempt.syn, self)); // E1
   }
@@ -115,21 +159,27 @@ export class EgressDials<Connection extends object> {
     const { syn } = attempt;
     const [, name = ""] = error.split(" ");
     const code = ICMP_ERRORS.get(name);
-    this.#forget(attempt);
+    this.#abandon(attempt);
     if (code !== undefined) deliver(encodeUnreachableFrame(syn, code, self));
     // A silent destination stays silent, so that the task's own timeout applies.
     else if (name !== "ETIMEDOUT") deliver(encodeResetFrame(syn, self));
   }
 
   #abandon(attempt: Attempt<Connection>): void {
+    const { gate, close } = this.#deps;
+    const { service, dial, connection } = attempt;
     this.#forget(attempt);
-    if (attempt.connection !== undefined) this.#deps.close(attempt.connection);
+    if (dial === undefined) return gate.cancel(service, attempt);
+
+    if (connection === undefined) dial.cancel();
+    else close(connection);
+    gate.release(service); // E4
   }
 
   #forget(attempt: Attempt<Connection>): void {
     const destination = formatSocketAddress(attempt.syn.to);
     const waiting = this.#connected.get(destination);
-    attempt.pending?.cancel();
+    attempt.expiry?.cancel();
     this.#attempts.delete(attemptKey(attempt.syn));
     waiting?.delete(attempt);
     if (waiting?.size === 0) this.#connected.delete(destination);

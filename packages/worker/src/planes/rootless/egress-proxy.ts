@@ -5,7 +5,7 @@
  * link (host-link.ts) if they are for the machine itself.
  */
 import type { Server } from "node:net";
-import type { Timer } from "@skein/common/io/clock";
+import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Conn, PendingDial } from "../../dataplane/shell/sockets/conn.ts";
@@ -15,7 +15,8 @@ import {
   type TcpBinding,
   type TcpHandle,
 } from "../../dataplane/shell/sockets/raw-tcp.ts";
-import { splice } from "../../dataplane/shell/sockets/splice.ts";
+import type { PoolMonitor } from "../../pools/pool-monitor.ts";
+import { PoolGate } from "../../pools/shell/pool-gate.ts";
 import {
   decodeEgressDestination,
   EGRESS_PROXY_PORT,
@@ -24,13 +25,15 @@ import {
 import { EgressDials } from "./egress-dials.ts";
 import { chooseEgressRoute, type EgressFilter } from "./egress-route.ts";
 import { toOutsideAddress } from "./host-gateway.ts";
+import { OUTBOUND_CONNECTIONS_MAX, OUTBOUND_WAIT_MS_MAX } from "./limits.ts";
+import { OutboundConnection, type OutboundEnds } from "./outbound-connection.ts";
 import { OutboundTimeout } from "./outbound-timeout.ts";
 import { decodeSynFrame } from "./packet.ts";
 import type { SocketBroker } from "./socket-broker.ts";
 import { UDP_NAT_IDLE_MS, UdpNat } from "./udp-nat.ts";
 
-/** Concurrent connections from tasks to outside hosts, dials included. Further ones are reset. */
-const EGRESS_CONNECTIONS_MAX = 10_000;
+/** Pause between searches for orphaned connections. */
+const ORPHAN_SWEEP_MS = 4000;
 
 /** Takes a connection to an address of the cluster. False: the address is outside. */
 export type RelayToCluster = (client: Conn, to: EgressDestination, onClosed: () => void) => boolean;
@@ -46,6 +49,10 @@ export interface EgressProxyOptions {
   readonly isPrivate?: EgressFilter | undefined;
   /** Whether a new outbound connection ends when its server is silent. */
   readonly hasTimeout: () => boolean;
+  /** The account of the task with this address. */
+  readonly findService: (address: string) => string;
+  readonly monitor: PoolMonitor;
+  readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -53,25 +60,39 @@ export interface EgressProxyOptions {
 export class EgressProxy {
   readonly #options: EgressProxyOptions;
   readonly #clients = new Set<Conn>();
+  readonly #outbound = new Set<OutboundConnection>();
+  readonly #gate: PoolGate;
   readonly #dials: EgressDials<Conn>;
   readonly #nat: UdpNat;
-  readonly #timeout = new OutboundTimeout({ now: () => performance.now(), after });
+  readonly #timeout: OutboundTimeout;
   readonly #sweeping: NodeJS.Timeout;
+  #orphanSweep: Timer | undefined;
   #server: Server | undefined;
 
   constructor(options: EgressProxyOptions) {
     this.#options = options;
     const { self, deliver, broker, binding, isPrivate, log, metrics } = options;
+    const { findService, clock, monitor } = options;
+    this.#timeout = new OutboundTimeout(clock);
+    this.#gate = new PoolGate({
+      name: "outbound",
+      limit: OUTBOUND_CONNECTIONS_MAX,
+      waitingMax: OUTBOUND_CONNECTIONS_MAX,
+      waitMsMax: OUTBOUND_WAIT_MS_MAX,
+      clock,
+      monitor,
+    });
     this.#dials = new EgressDials<Conn>({
       self,
       deliver,
-      dial: (to, done) => this.#dial(to, done),
+      dial: (to, service, done) => this.#dial(to, service, done),
       close: (connection) => {
         this.#timeout.forget(connection);
         connection.reset();
       },
-      after,
-      hasRoom: () => this.#hasRoom(),
+      after: (ms, run) => clock.after(ms, run),
+      gate: this.#gate,
+      findService,
     });
     const opened = (): void => metrics.count("skein_outlet_connections_total");
     this.#nat = new UdpNat({
@@ -79,7 +100,8 @@ export class EgressProxy {
       deliver,
       opened,
       route: (to) => chooseEgressRoute(to, "udp", isPrivate),
-      openToMachine: () => broker.udpToMachine(),
+      findService,
+      openToMachine: (claim) => broker.udpToMachine(claim),
       now: () => performance.now(),
     });
     this.#sweeping = setInterval(() => this.#nat.sweep(), UDP_NAT_IDLE_MS / 2).unref();
@@ -118,11 +140,9 @@ export class EgressProxy {
   close(): void {
     this.retire();
     this.#timeout.close();
+    this.#orphanSweep?.cancel();
     for (const client of this.#clients) client.reset();
-  }
-
-  #hasRoom(): boolean {
-    return this.#clients.size + this.#dials.count() < EGRESS_CONNECTIONS_MAX;
+    this.#clients.clear();
   }
 
   #accepted(client: Conn, handle: TcpHandle): void {
@@ -131,28 +151,66 @@ export class EgressProxy {
     const peer = client.peer();
     const to = decodeEgressDestination(local.address ?? "", peer.address);
     if (to === undefined) return client.reset();
-    const dialled = this.#dials.take(to, peer.port);
-    if (dialled === undefined && !this.#hasRoom()) return client.reset();
+
     this.#clients.add(client);
-    const onClosed = (): void => void this.#clients.delete(client);
-    const join = (server: Conn): void =>
-      splice(client, server, {
-        onClosed: () => {
-          this.#timeout.forget(server);
-          onClosed();
-        },
+    const dialled = this.#dials.take(to, peer.port);
+    if (dialled === undefined) return this.#acceptUndialled(client, handle, to);
+    this.#join(dialled.service, { client, clientHandle: handle, server: dialled.connection });
+  }
+
+  /** Only a SYN shows the task's address, so this connection counts for its destination. */
+  #acceptUndialled(client: Conn, clientHandle: TcpHandle, to: EgressDestination): void {
+    const service = this.#options.findService(to.address);
+    const release = (): void => this.#release(service, client);
+    const admitted = (): void => {
+      if (!this.#clients.has(client)) return;
+      this.#gate.pool.take(service);
+      if (this.#options.relay?.(client, to, release) === true) return;
+
+      // The previous data plane admitted this SYN, or the rules are those of an older release.
+      this.#dial(to, service, (server) => {
+        if (typeof server !== "string")
+          return this.#join(service, { client, clientHandle, server });
+        client.reset();
+        release();
       });
-    if (dialled !== undefined) return join(dialled);
-    if (this.#options.relay?.(client, to, onClosed) === true) return;
-    // The previous data plane admitted this SYN, or the rules are still those of an older release.
-    this.#dial(to, (result) => {
-      if (typeof result !== "string") return join(result);
+    };
+    const refused = (): void => {
       client.reset();
-      onClosed();
+      this.#clients.delete(client);
+    };
+    this.#gate.enter(service, { admitted, refused });
+  }
+
+  #join(service: string, ends: OutboundEnds): void {
+    const connection = new OutboundConnection(ends, () => {
+      this.#outbound.delete(connection);
+      this.#timeout.forget(ends.server);
+      this.#release(service, ends.client);
+    });
+    this.#outbound.add(connection);
+    this.#scheduleOrphanSweep();
+  }
+
+  #release(service: string, client: Conn): void {
+    if (this.#clients.delete(client)) this.#gate.release(service);
+  }
+
+  #scheduleOrphanSweep(): void {
+    const { clock, hasTimeout } = this.#options;
+    this.#orphanSweep ??= clock.after(ORPHAN_SWEEP_MS, () => {
+      const now = clock.now();
+      for (const connection of this.#outbound) connection.sweep(now, hasTimeout());
+      this.#orphanSweep = undefined;
+      if (this.#clients.size > 0) this.#scheduleOrphanSweep();
     });
   }
 
-  #dial({ address, port }: EgressDestination, done: (result: Conn | string) => void): PendingDial {
+  #dial(
+    { address, port }: EgressDestination,
+    service: string,
+    done: (result: Conn | string) => void,
+  ): PendingDial {
     const { binding, broker, isPrivate, hasTimeout, metrics } = this.#options;
     const { address: host } = toOutsideAddress(address);
     const onResult = (result: Conn | { readonly error: string }): void => {
@@ -168,13 +226,9 @@ export class EgressProxy {
     };
     const route = chooseEgressRoute({ address: host, port }, "tcp", isPrivate);
     if (route === "outside") return direct();
-    if (route === "machine") return broker.connectToMachine({ host, port }, onResult, direct);
+    if (route === "machine")
+      return broker.connectToMachine({ host, port }, service, onResult, direct);
     const soon = setImmediate(() => done(`connect EHOSTUNREACH ${host}:${port}`));
     return { cancel: () => clearImmediate(soon) };
   }
-}
-
-function after(ms: number, run: () => void): Timer {
-  const timer = setTimeout(run, ms);
-  return { cancel: () => clearTimeout(timer) };
 }

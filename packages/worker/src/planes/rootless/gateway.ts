@@ -3,7 +3,6 @@
 import { must } from "@skein/common/assert";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
-import { systemClock } from "@skein/common/system/system-clock";
 import { getGatewayAddress } from "../../agent/address.ts";
 import type { TaskConnector } from "../../dataplane/shell/extension.ts";
 import { loadTcpBinding } from "../../dataplane/shell/sockets/raw-tcp.ts";
@@ -11,14 +10,15 @@ import { DnsServer, type DnsServerOptions } from "../../dns/shell/server.ts";
 import { StallReporter } from "../../watchdog/stall-reports.ts";
 import { EGRESS_HOST } from "../kernel/names.ts";
 import { TUNNEL_PORT } from "../kernel/rules.ts";
-import { EgressProxy, type RelayToCluster } from "./egress-proxy.ts";
+import { EgressProxy, type EgressProxyOptions, type RelayToCluster } from "./egress-proxy.ts";
 import type { EgressFilter } from "./egress-route.ts";
 import { readFrameDestination, toInnerAddress } from "./frame.ts";
 import { countDroppedFrame, FrameSocket } from "./frame-socket.ts";
 import type { FrameTunnel } from "./frame-tunnel.ts";
 import { SocketBroker } from "./socket-broker.ts";
 
-export interface InnerNetworkAccessOptions {
+export interface InnerNetworkAccessOptions
+  extends Pick<EgressProxyOptions, "findService" | "monitor" | "clock"> {
   /** The URL of a worker program. The socket helper (socket-broker-main.ts) lies beside it. */
   readonly entry: string;
   /** The node's address. */
@@ -40,10 +40,10 @@ export class InnerNetworkAccess {
   readonly #egress: EgressProxy;
 
   constructor(options: InnerNetworkAccessOptions) {
-    const { entry, address, tunnel, log, metrics } = options;
+    const { entry, address, tunnel, findService, clock, log, metrics } = options;
     const binding = must(loadTcpBinding(), "bare TCP handles");
-    const stalls = new StallReporter({ clock: systemClock(), log, metrics });
-    const broker = new SocketBroker(new URL("./door.mjs", entry), binding, stalls);
+    const stalls = new StallReporter({ clock, log, metrics });
+    const broker = new SocketBroker(new URL("./door.mjs", entry), binding, stalls, findService);
     this.broker = broker;
     const onFrame = (frame: Uint8Array): void => {
       if (readFrameDestination(frame) !== EGRESS_HOST) tunnel?.send(frame);
@@ -89,13 +89,14 @@ export class InnerGateway extends InnerNetworkAccess {
 
   constructor(nsenterArgs: readonly string[], options: InnerGatewayOptions) {
     super(options);
-    const { address, answer, forwarder, log, metrics } = options;
+    const { address, answer, forwarder, findService, log, metrics } = options;
     this.#dns = new DnsServer({
       address: getGatewayAddress(address),
       port: 53,
       sockets: this.broker,
       answer,
       forwarder,
+      findService,
       log,
       count: (outcome) => metrics.count("skein_dns_queries_total", 1, { outcome }),
     });

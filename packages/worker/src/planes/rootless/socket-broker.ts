@@ -2,7 +2,7 @@
  * Gives the data plane sockets in the tasks' network namespace. It requests them from a helper
  * process there (socket-broker-main.ts), and keeps a stock of TCP sockets because every connection
  * needs one. The helper is restarted if it dies or stalls, which does not affect sockets that it
- * has handed over.
+ * has handed over. Services that wait for sockets get them in turn.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { Socket as UdpSocket } from "node:dgram";
@@ -16,6 +16,7 @@ import {
 } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { connectUdp } from "../../dataplane/shell/sockets/udp-conn.ts";
 import { toTaskAlias } from "../../dataplane/task-alias.ts";
+import { type ServiceClaim, ServiceTurns } from "../../pools/service-turns.ts";
 import { ProcessWatchdog } from "../../watchdog/shell/process-watchdog.ts";
 import { sampleThread } from "../../watchdog/shell/thread-sample.ts";
 import type { StallReporter } from "../../watchdog/stall-reports.ts";
@@ -33,6 +34,8 @@ export class NoHostLinkError extends Error {}
 export const BROKER_SPARE_SOCKETS_MAX = 256;
 /** Spare sockets are requested this many at a time, so that the helper wakes up once for them. */
 const BROKER_SPARE_BATCH = 16;
+/** Claims that the helper has at a time. It serves them in order, so the others wait here. */
+const BROKER_CLAIMS_MAX = 16;
 /** Pause before restarting the process that creates sockets in the tasks' network. */
 const BROKER_RETRY_MS = 250;
 
@@ -84,10 +87,14 @@ export class SocketBroker {
   readonly #binding: TcpBinding;
   readonly #pending = new Map<number, PendingRequest>();
   readonly #spare: TcpHandle[] = [];
-  readonly #waiters = new Set<Take>();
+  readonly #waiters = new ServiceTurns<Take>();
+  /** Each function sends one request to the helper. */
+  readonly #claims = new ServiceTurns<() => void>();
+  readonly #findService: (address: string) => string;
   readonly #stalls: StallReporter;
   #watchdog: ProcessWatchdog | undefined;
   #requested = 0;
+  #claimsSent = 0;
   #last = 0;
   /** The command prefix that enters the namespace. Requests wait until it is set. */
   #nsenterArgs: readonly string[] = [];
@@ -95,7 +102,13 @@ export class SocketBroker {
   #retry: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(program: URL, binding: TcpBinding, stalls: StallReporter) {
+  constructor(
+    program: URL,
+    binding: TcpBinding,
+    stalls: StallReporter,
+    findService: (address: string) => string,
+  ) {
+    this.#findService = findService;
     this.#stalls = stalls;
     this.#program = fileURLToPath(program);
     this.#binding = binding;
@@ -109,28 +122,33 @@ export class SocketBroker {
 
   /** Connects to a task's TCP port. */
   readonly connect: TcpBackend["connect"] = (host, port, done, client) => {
+    const service = this.#findService(host);
     const plain = (): PendingDial =>
       acquireThenConnect(
-        (take: Take) => this.#take(take),
+        (take: Take) => this.#take(service, take),
         (handle) => connectRaw(this.#binding, handle, { host, port }, done),
       );
     if (client === undefined || !canPassClientAddress(client, host)) return plain();
-    // Cast: a raw handle has no class to check, and only the helper sends them.
-    const bound = this.#request({ kind: "tcp", host: toTaskAlias(host) }) as Promise<TcpHandle>;
     const to = { host: client, port };
     // A task without an alias is reached from the node's address.
-    return connectWhenBound(bound, (handle) => connectRaw(this.#binding, handle, to, done), plain);
+    return connectWhenBound(
+      service,
+      (claim) => this.#tcp(toTaskAlias(host), claim),
+      (handle) => connectRaw(this.#binding, handle, to, done),
+      plain,
+    );
   };
 
   /** Connects to an address of the machine: through the host link, or else with `direct`. */
   connectToMachine(
     to: { readonly host: string; readonly port: number },
+    service: string,
     done: Parameters<TcpBackend["connect"]>[2],
     direct: () => PendingDial,
   ): PendingDial {
     return connectWhenBound(
-      // Cast: a raw handle has no class to check, and only the helper sends them.
-      this.#request({ kind: "tcp", host: HOST_LINK_DEVICE }) as Promise<TcpHandle>,
+      service,
+      (claim) => this.#tcp(HOST_LINK_DEVICE, claim),
       (handle) => connectRaw(this.#binding, handle, to, done),
       (error) =>
         error instanceof NoHostLinkError ? direct() : void done({ error: error.message }),
@@ -138,8 +156,8 @@ export class SocketBroker {
   }
 
   /** A socket for datagrams to the machine. Undefined without a host link. */
-  udpToMachine(): Promise<UdpSocket | undefined> {
-    return this.udp({ address: HOST_LINK_DEVICE, port: 0 }).catch((error: Error) => {
+  udpToMachine(claim?: ServiceClaim): Promise<UdpSocket | undefined> {
+    return this.udp({ address: HOST_LINK_DEVICE, port: 0 }, claim).catch((error: Error) => {
       if (!(error instanceof NoHostLinkError)) throw error;
       return undefined;
     });
@@ -148,23 +166,28 @@ export class SocketBroker {
   /** Connects to a task's UDP port. */
   readonly connectUdp: TcpBackend["connect"] = (host, port, done, client) =>
     connectWhenBound(
-      this.udpTo(host, client),
+      this.#findService(host),
+      (claim) => this.udpTo(host, client, claim),
       ({ socket, destination }) => connectUdp(socket, { host: destination, port }, done),
       (error) => void done({ error: error.message }),
     );
 
   /** A socket for datagrams to a task. They come from `client`, if that is possible. */
-  async udpTo(host: string, client: string | undefined): Promise<TaskUdpSocket> {
+  async udpTo(
+    host: string,
+    client: string | undefined,
+    claim?: ServiceClaim,
+  ): Promise<TaskUdpSocket> {
     const bind = async (address: string, destination: string): Promise<TaskUdpSocket> => {
-      const socket = await this.udp({ address, port: 0 });
+      const socket = await this.udp({ address, port: 0 }, claim);
       return { socket, destination, close: () => void socket.close() };
     };
     if (client === undefined || !canPassClientAddress(client, host)) return bind("0.0.0.0", host);
     return bind(toTaskAlias(host), client).catch(() => bind("0.0.0.0", host));
   }
 
-  async udp({ address: host, port }: BindAddress): Promise<UdpSocket> {
-    const socket = await this.#request({ kind: "udp", host, port });
+  async udp({ address: host, port }: BindAddress, claim?: ServiceClaim): Promise<UdpSocket> {
+    const socket = await this.#request({ kind: "udp", host, port }, claim);
     if (socket instanceof UdpSocket) return socket;
     throw new Error("the socket broker returned no socket");
   }
@@ -183,12 +206,17 @@ export class SocketBroker {
     if (this.#process?.connected === true) this.#process.disconnect();
   }
 
-  #take(take: Take): () => void {
+  #tcp(host: string, claim: ServiceClaim): Promise<TcpHandle> {
+    // Cast: a raw handle has no class to check, and only the helper sends them.
+    return this.#request({ kind: "tcp", host }, claim) as Promise<TcpHandle>;
+  }
+
+  #take(service: string, take: Take): () => void {
     const handle = this.#spare.pop();
-    if (handle === undefined) this.#waiters.add(take);
+    if (handle === undefined) this.#waiters.add(service, take);
     else take(handle);
     this.#fill();
-    return () => void this.#waiters.delete(take);
+    return () => this.#waiters.delete(service, take);
   }
 
   #fill(): void {
@@ -209,14 +237,35 @@ export class SocketBroker {
 
   #onSocket(handle: TcpHandle): void {
     this.#requested -= 1;
-    const [waiter] = this.#waiters;
+    const waiter = this.#waiters.take();
     if (this.#closed) return handle.close();
     if (waiter === undefined) return void this.#spare.push(handle);
-    this.#waiters.delete(waiter);
     waiter(handle);
   }
 
-  #request(request: SocketRequest): Promise<unknown> {
+  /** A request without a claim does not wait for a turn. */
+  #request(request: SocketRequest, claim?: ServiceClaim): Promise<unknown> {
+    if (claim === undefined) return this.#ask(request);
+
+    return new Promise((resolve, failed) => {
+      this.#claims.add(claim.service, () => {
+        if (!claim.isWanted()) return failed(new Error("the socket is no longer needed"));
+        this.#claimsSent += 1;
+        const answered = (): void => {
+          this.#claimsSent -= 1;
+          this.#sendClaims();
+        };
+        resolve(this.#ask(request).finally(answered));
+      });
+      this.#sendClaims();
+    });
+  }
+
+  #sendClaims(): void {
+    while (this.#claimsSent < BROKER_CLAIMS_MAX && this.#claims.size > 0) this.#claims.take()?.();
+  }
+
+  #ask(request: SocketRequest): Promise<unknown> {
     return new Promise((resolve, failed) => {
       this.#send({ ...request, id: this.#addPending({ request, resolve, failed }) });
     });
@@ -297,13 +346,14 @@ function acquireThenConnect<T>(
 
 /** Connects a socket that is being created, or calls `failed`. Either step can be cancelled. */
 function connectWhenBound<T extends { close(): void }>(
-  bound: Promise<T>,
+  service: string,
+  bind: (claim: ServiceClaim) => Promise<T>,
   begin: (socket: T) => PendingDial,
   failed: (error: Error) => PendingDial | undefined,
 ): PendingDial {
   let isWanted = true;
   let dial: PendingDial | undefined;
-  bound.then(
+  bind({ service, isWanted: () => isWanted }).then(
     (socket) => {
       if (isWanted) dial = begin(socket);
       else socket.close();

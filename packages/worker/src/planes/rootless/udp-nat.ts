@@ -2,11 +2,17 @@
  * A NAT for the tasks' outbound datagrams. Each task socket gets a socket in the node's own
  * network, which accepts replies only from peers that it has sent to. For the machine itself it
  * gets a second one, on the host link.
+ *
+ * UDP has no close, so most sockets are no longer in use, and refusing new ones would stop a task
+ * for minutes. In a shortage, the service with the most loses the one that was idle longest.
  */
 import { createSocket, type Socket } from "node:dgram";
+import type { ServiceClaim } from "../../pools/service-turns.ts";
+import { SharedPool } from "../../pools/shared-pool.ts";
 import { isNonLoopback } from "../kernel/egress-rules.ts";
 import type { EgressRoute } from "./egress-route.ts";
 import { toOutsideAddress } from "./host-gateway.ts";
+import { UDP_NAT_SOCKETS_MAX } from "./limits.ts";
 import {
   type Datagram,
   decodeDatagramFrame,
@@ -17,8 +23,6 @@ import {
 
 /** Idle timeout of an outbound UDP mapping: the minimum that RFC 4787 requires of a NAT. */
 export const UDP_NAT_IDLE_MS = 120_000;
-/** UDP sockets that tasks use to reach outside hosts. The one idle longest is evicted. */
-const UDP_NAT_SOCKETS_MAX = 2000;
 /** Recent destinations remembered per outbound UDP socket. Only they can send replies. */
 const UDP_NAT_PEERS_MAX = 500;
 /** Datagrams that wait for a socket on the host link. Further ones are dropped. */
@@ -30,12 +34,14 @@ export interface UdpNatDeps {
   deliver(frame: Uint8Array): void;
   opened(): void;
   route(to: SocketAddress): EgressRoute;
+  findService(address: string): string;
   /** Undefined if there is no host link. */
-  openToMachine(): Promise<Socket | undefined>;
+  openToMachine(claim: ServiceClaim): Promise<Socket | undefined>;
   now(): number;
 }
 
 interface Flow {
+  readonly service: string;
   /** Undefined until the broker has sent it. */
   socket: Socket | undefined;
   readonly waiting: ((socket: Socket) => void)[];
@@ -48,6 +54,7 @@ export class UdpNat {
   readonly #deps: UdpNatDeps;
   /** Keyed by the task's address and port. Least recently used first. */
   readonly #flows = new Map<string, Flow>();
+  readonly #pool = new SharedPool(UDP_NAT_SOCKETS_MAX);
 
   constructor(deps: UdpNatDeps) {
     this.#deps = deps;
@@ -90,13 +97,16 @@ export class UdpNat {
     flow.usedAt = this.#deps.now();
     this.#flows.delete(name);
     this.#flows.set(name, flow);
-    const [oldest = ""] = this.#flows.keys();
-    if (this.#flows.size > UDP_NAT_SOCKETS_MAX) this.#close(oldest);
     return flow;
   }
 
   #open(name: string, own: SocketAddress, route: EgressRoute): Flow {
-    const flow: Flow = { socket: undefined, waiting: [], peers: new Map(), usedAt: 0 };
+    const service = this.#deps.findService(own.address);
+    if (!this.#pool.hasRoom(service)) this.#evict();
+    this.#pool.take(service);
+
+    const flow: Flow = { service, socket: undefined, waiting: [], peers: new Map(), usedAt: 0 };
+    this.#flows.set(name, flow);
     const use = (socket: Socket): void => {
       flow.socket = socket;
       socket.on("error", () => this.#close(name));
@@ -112,7 +122,7 @@ export class UdpNat {
     const isOpen = (): boolean => this.#flows.get(name) === flow;
     if (route === "outside") use(createSocket("udp4"));
     else {
-      this.#deps.openToMachine().then(
+      this.#deps.openToMachine({ service, isWanted: isOpen }).then(
         (socket) => (isOpen() ? use(socket ?? createSocket("udp4")) : void socket?.close()),
         // The next datagram tries again.
         () => isOpen() && this.#close(name),
@@ -122,10 +132,19 @@ export class UdpNat {
     return flow;
   }
 
+  #evict(): void {
+    const largest = this.#pool.findLargest();
+    for (const [name, { service }] of this.#flows)
+      if (service === largest) return this.#close(name);
+  }
+
   #close(name: string): void {
     const flow = this.#flows.get(name);
+    if (flow === undefined) return;
+
     this.#flows.delete(name);
-    flow?.socket?.close();
+    this.#pool.release(flow.service);
+    flow.socket?.close();
   }
 }
 

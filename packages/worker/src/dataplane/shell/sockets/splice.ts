@@ -17,7 +17,10 @@ export interface SpliceOptions {
   readonly onClosed: () => void;
 }
 
-export function splice(a: Conn, b: Conn, { fromA, fromB, onClosed }: SpliceOptions): void {
+/** Whether each connection has delivered all its bytes, and its end. */
+export type Splice = Readonly<Record<"a" | "b", { readonly hasEnded: boolean }>>;
+
+export function splice(a: Conn, b: Conn, { fromA, fromB, onClosed }: SpliceOptions): Splice {
   const shared = { open: 2, onClosed };
   const [sideA, sideB] = [new Side(a, b, shared), new Side(b, a, shared)];
   a.listen(sideA);
@@ -26,6 +29,7 @@ export function splice(a: Conn, b: Conn, { fromA, fromB, onClosed }: SpliceOptio
   if (fromA !== undefined) sideA.replay(fromA);
   a.resume();
   b.resume();
+  return { a: sideA, b: sideB };
 }
 
 interface SharedState {
@@ -38,7 +42,7 @@ class Side implements ConnEvents {
   readonly #own: Conn;
   readonly #other: Conn;
   readonly #shared: SharedState;
-  #ended = false;
+  hasEnded = false;
 
   constructor(own: Conn, other: Conn, shared: SharedState) {
     this.borrowsData = other.copiesWrites === true;
@@ -62,7 +66,7 @@ class Side implements ConnEvents {
   }
 
   end(): void {
-    this.#ended = true;
+    this.hasEnded = true;
     this.#other.end();
   }
 
@@ -75,7 +79,7 @@ class Side implements ConnEvents {
     if (shared.open === 0) return;
     // After a clean close the other side still writes its queue. After any other it is reset, so
     // that it knows the data is incomplete.
-    const isClean = error === undefined && this.#ended;
+    const isClean = error === undefined && this.hasEnded;
     shared.open = isClean ? shared.open - 1 : 0;
     if (!isClean) this.#other.reset();
     if (shared.open === 0) shared.onClosed();
