@@ -332,6 +332,7 @@ const LONG: readonly Definition[] = [
       "test/sim/releases/*.test.ts",
       "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
+      "test/sim/streams/streams.test.ts",
       "test/sim/volumes/volumes.test.ts",
       "test/sim/sets/sets.test.ts",
       "test/sim/gossip/large.test.ts",

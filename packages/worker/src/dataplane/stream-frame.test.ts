@@ -16,6 +16,10 @@ describe("stream frames", () => {
     { kind: "window", bytes: 4_000_000_000 },
     { kind: "got", bytes: 1 },
     { kind: "reuse", bytes: 4_000_000_000 },
+    { kind: "limit", bytes: 16_384 },
+    { kind: "mark" },
+    { kind: "hold" },
+    { kind: "echo" },
     { kind: "requests", taskId: taskId("n3x5"), count: 0 },
     { kind: "requests", taskId: taskId("n3x5"), count: 10_000 },
   ];
