@@ -17,14 +17,11 @@ import type { BackendRequester } from "./upstream.ts";
 /** What a response to a slow HTTP/2 client may buffer. */
 const RESPONSE_BYTES = 256 * 1024;
 
-export interface Applicant extends Pick<BackendRequester, "reject"> {
-  /** It has waited, and now asks for a task. */
-  restartTimeout?(): void;
-}
-
 export interface Application {
   readonly input: { readonly kind: "asked" } & ClientRequest;
-  readonly applicant: Applicant;
+  readonly applicant: Pick<BackendRequester, "reject">;
+  /** A wait here does not count against the task's time to respond. */
+  readonly timer?: { restartTimeout(): void };
   /** Counts what is buffered for the client. */
   readonly meter: BufferMeter | undefined;
   /** What the client can send while it waits. */
@@ -117,13 +114,13 @@ export class AdmissionTicket {
 
   /** The request's password was checked for its service, so it must not reach another. */
   #maybeEndWait(): boolean {
-    const { applicant, input } = this.#application;
+    const { timer, input } = this.#application;
     if (this.#admission.deps.findService(input.publishedPort, input.request) !== this.#service) {
       this.#reject("the route changed while the request waited");
       return false;
     }
 
-    applicant.restartTimeout?.();
+    timer?.restartTimeout();
     return true;
   }
 

@@ -30,6 +30,11 @@ const POOL_PER_TASK_MAX = 512;
 const POOL_IDLE_MS = 4000;
 /** A request that must not be sent twice only reuses a connection idle for less than this. */
 const POOL_FRESH_MS = 500;
+/**
+ * A connection whose response took longer is not pooled. The task's idle timeout has run since the
+ * kernel took its last byte, so it may have closed while a slow client was reading.
+ */
+export const POOL_RESPONSE_MS_MAX = 500;
 
 export type ConnectEffect = Extract<ConnectionEffect, { kind: "connect" }>;
 export type RejectEffect = Extract<ConnectionEffect, { kind: "reject" }>;

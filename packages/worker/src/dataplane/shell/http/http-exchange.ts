@@ -50,11 +50,13 @@ import {
   EMPTY,
   IGNORE_EVENTS,
   type ReusableStream,
+  writeHeadAndBody,
 } from "../sockets/conn.ts";
 import {
   type BackendRequester,
   ConnectAttempts,
   type ConnectEffect,
+  POOL_RESPONSE_MS_MAX,
   type RejectEffect,
 } from "../upstream.ts";
 import { BODY_TOO_LARGE, BodyBuffer } from "./body-buffer.ts";
@@ -106,6 +108,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #reused: ReusableStream | undefined;
   #closes = false;
   #reusable = true;
+  #respondedAt = 0;
   #over = false;
 
   constructor(owner: ExchangeOwner, head: RequestHead) {
@@ -120,7 +123,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Requests a backend; the result may come before this returns. */
   begin(): void {
     if (this.#over) return;
-    this.restartTimeout(); // The wait for the node's CPU does not count against the task.
+    this.#owner.restartTimeout(); // The wait for the node's CPU does not count against the task.
     const { context, server } = this.#owner;
     const own = context.answer(server.port, this.head, this.origin);
     if (own !== undefined) return this.#admit({ service: own.service, refusal: own });
@@ -159,15 +162,12 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#ticket = new AdmissionTicket(context.admission, {
       input,
       applicant: this,
+      timer: this.#owner,
       meter: conn.meter,
       earlyBytes: Math.min(bodyBytes(framing) ?? Infinity, HTTP2_STREAM_WINDOW_BYTES),
       pacer: framing.kind === "none" ? pacer : undefined,
     });
     this.#ticket.apply();
-  }
-
-  restartTimeout(): void {
-    this.#owner.restartTimeout();
   }
 
   /** False if the request goes to a task now. It has passed the gate, which protects the disk. */
@@ -449,6 +449,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Returns the response head for the client. The request cannot be retried after this. */
   #beginResponse(head: ResponseHead, body: HttpBodyReader): string {
     this.#acceptStatus(head.status);
+    this.#respondedAt = this.#owner.context.now();
     this.hasLength = head.framing.kind === "length";
     this.#replay = undefined;
     const isLast = !isKeepAlive(this.head) || this.#owner.context.isRetired(this.#owner.server);
@@ -476,7 +477,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     // The client already has part of the response. Only a reset shows that it is incomplete.
     if ("bad" in fed) return this.#abortResponse();
     const part = fed.consumed === bytes.length ? bytes : bytes.subarray(0, fed.consumed);
-    if (!writeBoth(this.#owner.conn, head, part)) this.#upstream?.pause();
+    if (!writeHeadAndBody(this.#owner.conn, head, part)) this.#upstream?.pause();
     if (reader.isComplete()) this.#complete(bytes.length === fed.consumed);
   }
 
@@ -492,7 +493,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#upstream = undefined;
     const isRequestComplete = this.#request.isComplete();
     const isSent = this.#buffer?.isSent ?? isRequestComplete;
-    const reuse = clean && isSent && this.#reusable && this.#mayPool();
+    const isFresh = this.#owner.context.now() - this.#respondedAt < POOL_RESPONSE_MS_MAX;
+    const reuse = clean && isSent && isFresh && this.#reusable && this.#mayPool();
     if (reuse && upstream && connect) this.#owner.context.pool.put(connect, upstream);
     else discard(upstream);
     this.#finish();
@@ -592,9 +594,4 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });
   }
-}
-
-function writeBoth(conn: Conn, head: string, part: Buffer): boolean {
-  const hasRoom = head === "" || conn.writeText(head);
-  return part.length === 0 ? hasRoom : conn.write(part);
 }

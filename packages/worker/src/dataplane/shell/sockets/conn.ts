@@ -162,3 +162,9 @@ export function deliverSharedRead(events: ConnEvents, shared: Buffer, count: num
   const bytes = shared.subarray(0, count);
   events.data(events.borrowsData === true ? bytes : Buffer.from(bytes));
 }
+
+/** Either may be empty. Returns what the last write returned. */
+export function writeHeadAndBody(conn: Conn, head: string, body: Buffer): boolean {
+  const hasRoom = head === "" || conn.writeText(head);
+  return body.length === 0 ? hasRoom : conn.write(body);
+}

@@ -6,6 +6,7 @@ import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import { must } from "@skein/common/assert";
+import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { ServingPlan } from "../../dataplane.ts";
@@ -15,8 +16,10 @@ import type { Conn } from "../sockets/conn.ts";
 import { loadTcpBinding } from "../sockets/raw-tcp.ts";
 import { createTlsConn } from "./tls-conn.ts";
 
-/** Timeout of a client's handshake on a TLS port. */
-const TLS_HANDSHAKE_MS = 10_000;
+/** Timeout of a client's handshake on a TLS port, as in nginx. It may wait behind downloads. */
+const TLS_HANDSHAKE_MS = 60_000;
+/** A handshake of this age gives up its place to a new client, if there is no other. */
+const TLS_HANDSHAKE_SLOW_MS = 10_000;
 /** TLS handshakes in progress at once, each of which takes about 30 KiB. */
 const TLS_HANDSHAKES_MAX = 2000;
 
@@ -34,16 +37,24 @@ export interface TlsClientReceiver {
   readonly http2: ((socket: TLSSocket) => void) | undefined;
 }
 
+interface TlsPortsDeps {
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly clock: Clock;
+}
+
 export class TlsPorts {
   readonly #binding = loadTcpBinding();
   readonly #log: Log;
   readonly #metrics: Metrics;
   readonly #certificates = new Map<string, Certificate>();
   #ports: ServingPlan["certificates"] = new Map();
-  /** Clients whose handshake is in progress. */
-  readonly #handshakes = new Set<Socket>();
+  /** Clients whose handshake is in progress, with its start. The oldest is first. */
+  readonly #handshakes = new Map<Socket, number>();
+  readonly #clock: Clock;
 
-  constructor({ log, metrics }: { readonly log: Log; readonly metrics: Metrics }) {
+  constructor({ log, metrics, clock }: TlsPortsDeps) {
+    this.#clock = clock;
     this.#log = log;
     this.#metrics = metrics;
   }
@@ -79,7 +90,7 @@ export class TlsPorts {
     const names = this.#ports.get(publishedPort) ?? [];
     const certificates = names.flatMap((name) => this.#certificates.get(name) ?? []);
     const [first] = certificates;
-    if (first === undefined || this.#handshakes.size >= TLS_HANDSHAKES_MAX) {
+    if (first === undefined || !this.#maybeMakeRoom()) {
       this.#failed(first === undefined ? "no certificate" : "too many");
       return conn.reset();
     }
@@ -96,11 +107,21 @@ export class TlsPorts {
   }
 
   shut(): void {
-    for (const socket of this.#handshakes) socket.destroy();
+    for (const socket of this.#handshakes.keys()) socket.destroy();
+  }
+
+  #maybeMakeRoom(): boolean {
+    if (this.#handshakes.size < TLS_HANDSHAKES_MAX) return true;
+
+    const [oldest] = this.#handshakes;
+    if (oldest === undefined || this.#clock.now() - oldest[1] < TLS_HANDSHAKE_SLOW_MS) return false;
+    this.#handshakes.delete(oldest[0]);
+    oldest[0].destroy();
+    return true;
   }
 
   #handshake(secured: TLSSocket, tcpSocket: Socket, receiver: TlsClientReceiver): void {
-    this.#handshakes.add(secured);
+    this.#handshakes.set(secured, this.#clock.now());
     const timer = setTimeout(
       () => secured.destroy(new Error("TLS handshake timed out")),
       TLS_HANDSHAKE_MS,
