@@ -41,6 +41,11 @@ const DATA_PLANE_STABLE_MS = 10_000;
 const DATA_PLANE_CHECK_MS = 3000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
 export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
+/**
+ * glibc returns the large TLS buffers of slow clients when they are freed. That setting also fixes
+ * the second one, whose default would shrink the heap after every collection (mallopt(3)).
+ */
+const MALLOC_SETTINGS = { MALLOC_MMAP_THRESHOLD_: "262144", MALLOC_TRIM_THRESHOLD_: "16777216" };
 /** Read before any library is loaded on demand. */
 const RUNTIME_FILES = parseRuntimeFiles(readProcOrEmpty("/proc/self/maps"));
 
@@ -384,7 +389,7 @@ class DataPlaneProcess extends DataPlaneRunner {
       cwd: "/",
       detached: true,
       // This variable identifies the child as one of the node's processes.
-      env: { ...process.env, SKEIN_NODE_ID: this.#argument.config.nodeId },
+      env: { ...MALLOC_SETTINGS, ...process.env, SKEIN_NODE_ID: this.#argument.config.nodeId },
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
     this.#child = child;
