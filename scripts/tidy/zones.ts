@@ -115,7 +115,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "limits.ts raft store recording wal log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
   ),
   worker: words(
-    "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent images builder bundles volume-jobs standalone api planes node main.ts",
+    "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent eviction images builder bundles volume-jobs standalone api planes node main.ts",
   ),
   cli: words(
     "limits.ts api output local server build stack registry import commands library library.ts dashboard replay root-command.ts command-modules.ts program.ts run-program.ts list-main.ts main.ts",

@@ -46,10 +46,15 @@ describe("the images of deploys", function () {
 
     const { bytes } = measureDiskSpace(cluster.stateDir);
     const write = encodeURIComponent(JSON.stringify({ diskBytes: bytes, bytes: bytes - 1 }));
-    await cluster.request(`POST /skein/v1/images/evict?write=${write}`, {
-      node,
-      timeoutMs: 60_000,
-    });
+    const evict = (query: string) =>
+      cluster.request(`POST /skein/v1/images/evict?write=${write}${query}`, {
+        node,
+        timeoutMs: 60_000,
+      });
+    // The deleted bytes count, whatever the disk shows.
+    await evict("&needed=1");
+    expect(listKept()).to.deep.equal([true, true, true]);
+    await evict("");
     expect(listKept()).to.deep.equal([false, true, true]);
     expect(await cluster.skein("image", "ls"))
       .to.contain("base")
@@ -58,7 +63,12 @@ describe("the images of deploys", function () {
 
     const { err } = await cluster.attempt("stack", "rollback", "--to", "1", "app");
     expect(err).to.contain("the image of web in revision 1 was evicted");
-    expect(await cluster.skein("stack", "history", "--json", "app")).to.equal(history);
+    const [first, ...others] = JSON.parse(history);
+    const marked = JSON.parse(await cluster.skein("stack", "history", "--json", "app"));
+    expect(marked).to.deep.equal([{ ...first, ImagesGone: ["web"] }, ...others]);
+    expect(await cluster.skein("stack", "history", "app")).to.match(/^1 .*image gone \(web\)/m);
+    const versions = await cluster.skein("service", "history", "app_web");
+    expect(versions.match(/image gone/g)).to.have.length(1);
     await cluster.skein("stack", "rollback", "app");
   });
 });

@@ -12,6 +12,7 @@ import { LAYER_BLOB_RETENTION_MS } from "@skein/common/image/limits";
 import { IMAGE_MEDIA_TYPES } from "@skein/common/image/manifest";
 import { silentLog } from "@skein/common/io/log";
 import { NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
+import type { Eviction } from "@skein/common/system/fs/disk-space";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { imageDigestReply } from "@skein/common/system/image/distribution";
 import { HOST_PLATFORM } from "@skein/common/system/image/documents";
@@ -40,6 +41,11 @@ import { serveRegistry } from "../support/image-registry.ts";
 const LARGE = 200_000;
 const tell = () => undefined;
 const getError = (work: Promise<unknown>) => work.then(() => "accepted", String);
+
+function evictAll(isNeeded: boolean): Eviction {
+  const findNeed = () => (isNeeded ? { bytes: 1, files: 0 } : undefined);
+  return { request: undefined, findNeed, remove: removeTree, count: () => {} };
+}
 
 describe("an image store", function () {
   this.timeout(60_000);
@@ -383,10 +389,7 @@ describe("an image store", function () {
       expect(await listBlobs()).to.have.length(0);
 
       await layers.open(await large(), fetch);
-      await layers.evict(
-        () => true,
-        () => [],
-      );
+      await layers.evict(evictAll(true), () => []);
       expect(await listBlobs()).to.have.length(0);
     });
 
@@ -397,10 +400,7 @@ describe("an image store", function () {
         now += 20_000;
         const { id } = await load([base, await tinyLayer({ name })]);
         async function* evictFirst(digest: string) {
-          await layers.evict(
-            () => name === "new",
-            () => ids.slice(1, 2),
-          );
+          await layers.evict(evictAll(name === "new"), () => ids.slice(1, 2));
           yield* fetch(digest);
         }
         ids.push(id);

@@ -8,6 +8,7 @@ import {
   type PlannedWrite,
   rateDiskSpace,
 } from "./disk-policy.ts";
+import { findStoragePool } from "./mount-table.ts";
 
 describe("the level of a disk's free space", () => {
   const GIB = 2 ** 30;
@@ -44,7 +45,7 @@ describe("a filling disk", () => {
   const MIB = 2 ** 20;
   const disk = (free: number, freeFiles = 100_000) => ({
     ...{ bytes: 2000 * MIB, freeBytes: free * MIB, usableBytes: free * MIB },
-    ...{ files: 100_000, freeFiles },
+    ...{ files: 100_000, freeFiles, disk: "zfs:tank" },
   });
   const large = { bytes: 500 * MIB };
 
@@ -54,13 +55,13 @@ describe("a filling disk", () => {
     ["below a fifth", disk(399), {}, [2, "enough", false]],
     ["near the warning", disk(249), {}, [4, "enough", false]],
     ["low", disk(199), {}, [4, "low", false]],
-    ["in the reserve", disk(99), {}, [5, "reserve", true]],
+    ["in the reserve", disk(99), {}, [4, "reserve", true]],
     ["in the reserve, for a rollback", disk(99), { priority: "urgent" }, [4, "reserve", false]],
-    ["full", disk(3), { priority: "urgent" }, [5, "full", true]],
+    ["full", disk(3), { priority: "urgent" }, [4, "full", true]],
     ["below a fifth of its inodes", disk(999, 19_999), {}, [2, "enough", false]],
-    ["in the reserve of inodes", disk(999, 4999), {}, [5, "reserve", true]],
+    ["in the reserve of inodes", disk(999, 4999), {}, [4, "reserve", true]],
     ["before a large write", disk(599), large, [4, "enough", true]],
-    ["low, before a large write", disk(199), large, [5, "low", true]],
+    ["low, before a large write", disk(199), large, [4, "low", true]],
     ["low, before an optional write", disk(199), { priority: "optional" }, [4, "low", true]],
     ["before a write that can never fit", disk(599), { bytes: 2000 * MIB }, [0, "enough", true]],
   ];
@@ -76,6 +77,23 @@ describe("a filling disk", () => {
 
   it("evicts nothing for a write to another disk", () => {
     expect(findEvictionNeed("unpacked", disk(599), { ...large, diskBytes: 1 })).to.equal(undefined);
+  });
+
+  it("knows a disk whose size has changed", () => {
+    const request = { ...large, disk: "zfs:tank", diskBytes: 1999 * MIB };
+    expect(findEvictionNeed("unpacked", disk(599), request)?.bytes).to.equal(MIB);
+  });
+
+  it("is one disk for all datasets of a pool, and for all subvolumes", () => {
+    const mounts = [
+      "1 0 0:20 / / rw - zfs tank/root rw",
+      "2 1 0:21 / /var rw shared:1 - zfs tank/var rw",
+      "3 1 0:30 /@a /a rw - btrfs /dev/sdb rw",
+      "4 1 8:1 / /b rw - ext4 /dev/sda1 rw",
+      "5 4 0:30 /@b /b rw - btrfs /dev/sdb rw",
+    ].join("\n");
+    const pools = ["/about", "/var/lib", "/a", "/b/c"].map((path) => findStoragePool(mounts, path));
+    expect(pools).to.deep.equal(["zfs:tank", "zfs:tank", "0:30", "0:30"]);
   });
 
   it("lets a standby's update take half of what is left, but not the last of it", () => {

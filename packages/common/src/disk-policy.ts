@@ -57,14 +57,17 @@ export interface PlannedWrite extends Partial<DiskAmount> {
   readonly priority?: WritePriority;
 }
 
-/** A write that waits for room. `diskBytes` tells its file system from the node's others. */
+/** A write that waits for room. */
 export interface EvictionRequest extends PlannedWrite {
+  /** The identity of its disk. Earlier releases omit it. */
+  readonly disk?: string;
+  /** The size of its disk, by which an overlay is matched with the disk below it. */
   readonly diskBytes: number;
 }
 
 /**
- * All that a node ever evicts, the cheapest loss first. Volumes, standbys, their retired copies and
- * the images of running and last good revisions are not among it.
+ * What a node evicts because it can be made again, the cheapest loss first. The images of running
+ * and last good revisions are not among it. The worker's data-policy.ts has the last resort.
  */
 export const EVICTION_ORDER = [
   /** Downloads that wait for other nodes, and unpacked images and bundles without a task. */
@@ -74,7 +77,6 @@ export const EVICTION_ORDER = [
   "images",
   /** Without it, the next build starts from nothing. */
   "recent-build-cache",
-  "anonymous-copies",
 ] as const;
 export type EvictionKind = (typeof EVICTION_ORDER)[number];
 
@@ -121,11 +123,12 @@ export function findShortage(space: DiskSpace, write: PlannedWrite): DiskAmount 
 /** How much more to evict of this kind. Undefined if the rest of it stays. */
 export function findEvictionNeed(
   kind: EvictionKind,
-  space: DiskSpace,
+  space: DiskSpace & { readonly disk: string },
   request?: EvictionRequest,
 ): DiskAmount | undefined {
   // Nothing is evicted for a write to another disk, or for one that no eviction can make fit.
-  const canHelp = request?.diskBytes === space.bytes && (request.bytes ?? 0) < space.bytes;
+  const isSameDisk = request?.disk === space.disk || request?.diskBytes === space.bytes;
+  const canHelp = isSameDisk && (request?.bytes ?? 0) < space.bytes;
   const write = canHelp ? request : undefined;
   const findNeed = (level: DiskAmount) =>
     findMissing(space, write ? max(level, getRequiredRoom(space, write)) : level);
@@ -138,14 +141,12 @@ export function findEvictionNeed(
     case "recent-build-cache":
       // These are missed more, so they go only to avoid the warning.
       return findNeed(getFloor(space, "optional"));
-    case "anonymous-copies": {
-      // They cannot be made again, so they go only after the warning, and only to avoid a refusal.
-      const hasWarned = findMissing(space, getThreshold(space, "low")) !== undefined;
-      const wouldRefuse = write?.priority !== "optional" && findShortage(space, write ?? {});
-      const recovered = scale(getThreshold(space, "reserve"), RECOVERY_FACTOR);
-      return hasWarned && wouldRefuse ? findNeed(recovered) : undefined;
-    }
   }
+}
+
+/** How much must be freed until the level is no longer `reserve`. */
+export function findRecoveryNeed(space: DiskSpace): DiskAmount | undefined {
+  return findMissing(space, scale(getThreshold(space, "reserve"), RECOVERY_FACTOR));
 }
 
 /** The bytes that a standby's update must leave free. A small one may use the reserve. */

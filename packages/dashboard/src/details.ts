@@ -41,6 +41,7 @@ export interface ServiceVersion {
   /** Counts from 1. Managers of earlier releases omit it. */
   readonly number?: number;
   readonly current: boolean;
+  readonly imageGone?: boolean;
   /** When it was replaced. */
   readonly until?: number;
   /** Its differences from the previous version. */

@@ -17,7 +17,8 @@ export const LIMITED: Readonly<Record<string, string>> = {
   "GET /plugins": "Always empty, because plugins are not supported",
   "POST /containers/create":
     "The container is on the node that gets the request. See `docker run` below for its options",
-  "POST /containers/prune": "Removes only this node's standalone containers",
+  "POST /containers/prune":
+    "Only on this node. An ended task loses its writable layer, and stays listed",
   "POST /build": "The classic protocol, not BuildKit's. Resource limits have no effect",
   "POST /session": "Accepted for clients that send `version=2` with a context, but not used",
   "POST /build remote": "rejected: send the files",
@@ -46,8 +47,8 @@ export const LIMITED: Readonly<Record<string, string>> = {
   "POST /networks/{id}/connect": STANDALONE_ONLY,
   "POST /networks/{id}/disconnect": STANDALONE_ONLY,
   "GET /events": "No `exec` events",
-  "GET /containers/json size": "always 0",
-  "GET /containers/{id}/json size": "always 0",
+  "GET /containers/json size": "only `SizeRw`",
+  "GET /containers/{id}/json size": "only `SizeRw`",
   "POST /containers/{id}/attach detachKeys": "needs a terminal",
   "POST /containers/{id}/attach stdin": "needs an open standard input",
   "POST /containers/{id}/start detachKeys": "ignored: nothing is attached",

@@ -12,6 +12,7 @@ import type { ClusterWatch } from "./watch.ts";
 const INTERVALS_MS: Readonly<Record<MachinePart, number>> = {
   usage: 1500,
   taskSizes: 30_000,
+  layers: 30_000,
   disk: 30_000,
   data: 30_000,
   volumes: 30_000,

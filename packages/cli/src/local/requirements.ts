@@ -1,5 +1,7 @@
 /** Checks that this machine has what a local cluster needs. */
-import { accessSync, constants, statfsSync } from "node:fs";
+
+import { accessSync, constants } from "node:fs";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import { formatSize } from "../output/text.ts";
 
@@ -56,8 +58,7 @@ export function checkDiskSpace(
 }
 
 function freeBytes(path: string): number {
-  const { bavail, bsize } = statfsSync(path);
-  return bavail * bsize;
+  return measureDiskSpace(path).freeBytes;
 }
 
 function isExecutable(path: string): boolean {

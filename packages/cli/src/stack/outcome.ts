@@ -1,11 +1,14 @@
 /** A revision's outcome, as the history and the dashboard show it. */
 import type { StackResponse } from "@skein/common/api/skein-responses";
 
-export function formatOutcome({
-  Outcome,
-  Failure,
-  Abandoned,
-}: StackResponse["Revisions"][number]): string {
+type Revision = StackResponse["Revisions"][number];
+
+export function formatOutcome(revision: Revision): string {
+  const gone = revision.ImagesGone ? `, image gone (${revision.ImagesGone.join(", ")})` : "";
+  return formatResult(revision) + gone;
+}
+
+function formatResult({ Outcome, Failure, Abandoned }: Revision): string {
   if (Failure !== undefined) return `failed (${Failure.service})`;
   return Abandoned === true ? "never went live" : (Outcome ?? "-");
 }

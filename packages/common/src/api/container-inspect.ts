@@ -63,7 +63,7 @@ export function inspectContainer(
     ExecIDs: context.execIds.length === 0 ? null : context.execIds,
     HostConfig: { ...buildContainerHostConfig(container), ...container.standalone?.hostConfig },
     GraphDriver: { Data: null, Name: "host" },
-    ...(context.withSize ? { SizeRw: 0, SizeRootFs: 0 } : {}),
+    ...(context.withSize ? { SizeRw: container.layerBytes ?? 0, SizeRootFs: 0 } : {}),
     Mounts: listContainerMountPoints(container, context.volumePaths),
     Config: { ...buildContainerConfig(container), ...container.standalone?.config },
     NetworkSettings: networkSettings(container, context),

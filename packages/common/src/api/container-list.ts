@@ -201,7 +201,7 @@ export function toContainerSummary(row: ContainerInfo, context: ContainerListCon
     Command: getContainerCommand(row).join(" "),
     Created: Math.floor(row.createdAt / 1000),
     Ports: row.standalone === undefined ? listTaskPorts(row) : listStandalonePorts(row.standalone),
-    ...(context.withSize ? { SizeRw: 0, SizeRootFs: 0 } : {}),
+    ...(context.withSize ? { SizeRw: row.layerBytes ?? 0, SizeRootFs: 0 } : {}),
     Labels: buildContainerLabels(row),
     State: listedContainerState(row),
     Status: statusText(row, context.now),

@@ -38,6 +38,8 @@ export interface ContainerInfo {
   readonly networks?: readonly AttachedNetwork[];
   /** Only the container's node knows it. */
   readonly health?: ContainerHealthReport;
+  /** The size of its writable layer, if that was measured. */
+  readonly layerBytes?: number | undefined;
   readonly standalone?: StandaloneContainerInfo;
   /** A task's image, once its configuration has been read. `argv` includes the image's defaults. */
   readonly image?: {

@@ -37,6 +37,7 @@ export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
 export const MACHINE_PARTS = [
   "usage",
   "taskSizes",
+  "layers",
   "volumes",
   "anonymousCopies",
   "data",
@@ -107,6 +108,10 @@ export const machineInfoSchema = v.object({
   promotion: v.optional(promotionCheckSchema),
   usage: v.optional(usageSchema),
   taskSizes: v.optional(v.array(v.object({ id: v.string(), bytes }))),
+  /** The writable layers of tasks. `hasEnded`: a prune would delete it. */
+  layers: v.optional(
+    v.array(v.object({ id: v.string(), service: v.string(), hasEnded: v.boolean(), bytes })),
+  ),
   volumes: v.optional(v.array(volumeSchema)),
   anonymousCopies: v.optional(v.array(anonymousCopySchema)),
   /** The sizes of volumes and other mounts, by their names in the list of backups. */

@@ -61,6 +61,8 @@ export const serviceVersionSchema = v.object({
   /** Counts the service's versions from 1. Managers of earlier releases omit it. */
   number: v.exactOptional(v.number()),
   current: v.boolean(),
+  /** Its image or bundle was evicted, so that a rollback is refused. */
+  imageGone: v.exactOptional(v.boolean()),
   /** Absent for the current version. */
   until: v.exactOptional(v.string()),
   changes: v.array(specChangeSchema),
@@ -204,6 +206,8 @@ export const stackResponseSchema = v.looseObject({
       /** Absent for a revision of an earlier release. */
       Outcome: v.exactOptional(v.string()),
       Failure: v.exactOptional(releaseFailureSchema),
+      /** The services whose image or bundle was evicted, so that a rollback is refused. */
+      ImagesGone: v.exactOptional(v.array(v.string())),
     }),
   ),
 });

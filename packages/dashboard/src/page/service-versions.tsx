@@ -64,8 +64,8 @@ export function VersionTable({
           title: "Action",
           style: "numeric",
           cell: (row) =>
-            row.current ? (
-              <StatusBadge label="current" tone="neutral" />
+            row.current || row.imageGone ? (
+              <StatusBadge label={row.current ? "current" : "image gone"} tone="neutral" />
             ) : (
               <RollbackButton service={service} to={row} />
             ),

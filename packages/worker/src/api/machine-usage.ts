@@ -14,16 +14,14 @@ import { STACK_LABEL } from "@skein/common/model/stack";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { ApiException } from "@skein/common/system/http/reply";
 import * as v from "valibot";
-import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
+import { locateWritableLayer } from "../engine/container/writable-layer.ts";
 import { readAvailableMemoryBytes } from "./available-memory.ts";
-import { isRunning, listLocalContainers } from "./containers/lookup.ts";
+import { isRunning, listEndedTasks, listLocalContainers } from "./containers/lookup.ts";
+import { createMeasurer, withLayerSizes } from "./containers/size.ts";
 import { sampleContainer } from "./containers/stats.ts";
 import type { ContainerDeps } from "./deps.ts";
 import { listUnnamedMounts } from "./unnamed-mounts.ts";
 import { listVolumeHolders, reportChange } from "./volumes.ts";
-
-/** No further directory is measured after this time, because each is read in full. */
-const MEASURE_MS_MAX = 10_000;
 
 type Part<Name extends MachinePart> = NonNullable<MachineInfo[Name]>;
 
@@ -32,6 +30,7 @@ export const MACHINE_PART_READERS: {
 } = {
   usage: readUsage,
   taskSizes: measureTasks,
+  layers: measureLayers,
   volumes: measureVolumes,
   anonymousCopies: async (deps) => deps.anonymousCopies?.list() ?? [],
   data: measureData,
@@ -66,10 +65,21 @@ async function measureTasks(deps: ContainerDeps): Promise<Part<"taskSizes">> {
   const sizes = [];
   for (const { taskId } of listLocalContainers(deps).filter(isRunning)) {
     const directory = deps.engine.directory(taskId);
-    const layer = join(directory, CONTAINER_DIRECTORY, "upper");
+    const layer = locateWritableLayer(directory);
     sizes.push({ id: taskId, bytes: await measure(existsSync(layer) ? layer : directory) });
   }
   return sizes;
+}
+
+async function measureLayers(deps: ContainerDeps): Promise<Part<"layers">> {
+  const tasks = listLocalContainers(deps).filter((row) => !isStandalone(row));
+  const ended = new Set(listEndedTasks(deps).map(({ taskId }) => taskId));
+  return (await withLayerSizes(deps, tasks)).map((task) => ({
+    id: task.taskId,
+    service: task.serviceName,
+    hasEnded: ended.has(task.taskId),
+    bytes: task.layerBytes,
+  }));
 }
 
 async function measureVolumes(deps: ContainerDeps): Promise<Part<"volumes">> {
@@ -116,12 +126,4 @@ async function measureDisk(deps: ContainerDeps): Promise<Part<"disk">> {
     sizes[name] = existsSync(path) ? await measure(path) : 0;
   }
   return sizes;
-}
-
-function createMeasurer({ volumes }: ContainerDeps): (path: string) => Promise<number | undefined> {
-  const deadline = performance.now() + MEASURE_MS_MAX;
-  return async (path) => {
-    const bytes = performance.now() < deadline ? await volumes.size(path) : -1;
-    return bytes < 0 ? undefined : bytes;
-  };
 }

@@ -8,7 +8,6 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { containerId, isStandalone } from "@skein/common/api/container";
 import { toContainerSummary } from "@skein/common/api/container-list";
@@ -34,7 +33,6 @@ import {
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { hasQueryFlag, requireBody, requireFilters } from "@skein/common/system/http/router";
 import { withTaskImages } from "@skein/common/system/image/task-images";
-import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
 import { ANONYMOUS } from "../engine/volumes/anonymous-copies.ts";
 import {
   ANONYMOUS_VOLUME_LABEL,
@@ -44,6 +42,7 @@ import {
 } from "../engine/volumes/inventory.ts";
 import type { Volume } from "../engine/volumes/store.ts";
 import { listLocalContainers } from "./containers/lookup.ts";
+import { withLayerSizes } from "./containers/size.ts";
 import type { ContainerDeps, LocalContainer } from "./deps.ts";
 import { decodeGoBody, volumeCreateShape } from "./request-shapes.ts";
 
@@ -213,16 +212,10 @@ export async function serveDiskUsage(deps: ContainerDeps, request: RouteRequest)
   return json({ LayersSize: 0, Images: [], ...images, ...others });
 }
 
-/** A container's size is that of its writable layer. A host process has none. */
 async function measureContainers(deps: ContainerDeps): Promise<readonly object[]> {
   const context = { now: Date.now(), networkId: "", withSize: true };
-  const rows = [];
-  for (const row of await withTaskImages(listLocalContainers(deps), deps.images.readConfig)) {
-    const upper = join(deps.engine.directory(row.taskId), CONTAINER_DIRECTORY, "upper");
-    const SizeRw = existsSync(upper) ? Math.max(0, await deps.volumes.size(upper)) : 0;
-    rows.push({ ...toContainerSummary(row, context), SizeRw });
-  }
-  return rows;
+  const rows = await withTaskImages(listLocalContainers(deps), deps.images.readConfig);
+  return (await withLayerSizes(deps, rows)).map((row) => toContainerSummary(row, context));
 }
 
 function toEngine({ name, path, labels, options, createdAt }: Volume): object {

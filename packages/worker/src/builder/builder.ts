@@ -192,9 +192,11 @@ export class ImageBuilder {
     const create = (kind: EvictionKind, keepMs: number): EvictionSource => ({
       kind,
       directory,
-      evict: async (findNeed) => {
+      // A stopped build's files stay until the cache is trimmed.
+      isBusy: () => !QUEUE.isIdle || this.#trimming !== undefined,
+      evict: async (eviction) => {
         const keepSince = () => Math.min(Date.now() - keepMs, ...[...JOB_STARTS].map((at) => at()));
-        const entries = await evictBuildCache(directory, keepSince, () => findNeed() !== undefined);
+        const entries = await evictBuildCache(directory, keepSince, eviction);
         if (entries > 0) this.#deps.log.write("info", "build cache evicted", { entries });
       },
     });
@@ -210,6 +212,7 @@ export class ImageBuilder {
   #trimSoon(): void {
     clearTimeout(this.#trimming);
     this.#trimming = setTimeout(() => {
+      this.#trimming = undefined;
       if (!QUEUE.isIdle) return;
       this.#prune({ keepBytes: BUILD_CACHE_BYTES_MAX }).catch(({ message }: Error) =>
         this.#deps.log.write("warn", "build-cache-not-trimmed", { reason: message }),

@@ -3,16 +3,17 @@
 import { randomUUID } from "node:crypto";
 import { promises as fs, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { removeTree, TRASH_PREFIX } from "@skein/common/system/fs/remove-tree";
+import type { Eviction } from "@skein/common/system/fs/disk-space";
+import { TRASH_PREFIX } from "@skein/common/system/fs/remove-tree";
 
 /**
- * Deletes the least recently used entries while `isNeeded`, and returns their number. It keeps
+ * Deletes the least recently used entries as far as needed, and returns their number. It keeps
  * those that were used since `keepSince()`. A build touches each entry before it reads it.
  */
 export async function evictBuildCache(
   root: string,
   keepSince: () => number,
-  isNeeded: () => boolean,
+  eviction: Pick<Eviction, "findNeed" | "remove">,
 ): Promise<number> {
   const aside = join(root, `${TRASH_PREFIX}${randomUUID()}`);
   const isIdle = (path: string): boolean =>
@@ -20,13 +21,13 @@ export async function evictBuildCache(
 
   let count = 0;
   for (const path of await listOldestFirst(root)) {
-    if (!isNeeded()) break;
+    if (!eviction.findNeed()) break;
     if (!isIdle(path)) continue;
 
     // A build may touch the entry until it is renamed.
     renameSync(path, aside);
     if (isIdle(aside)) {
-      await removeTree(aside);
+      await eviction.remove(aside);
       count += 1;
     } else renameSync(aside, path);
   }

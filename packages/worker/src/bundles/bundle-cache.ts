@@ -108,7 +108,11 @@ export class BundleCache {
   }
 
   /** Deletes unused bundles. `used` has the digests that running or starting tasks need. */
-  async sweep(used: ReadonlySet<string>, idleMs = UNUSED_BUNDLE_RETENTION_MS): Promise<void> {
+  async sweep(
+    used: ReadonlySet<string>,
+    idleMs = UNUSED_BUNDLE_RETENTION_MS,
+    remove = removeTree,
+  ): Promise<void> {
     const { log, clock } = this.#options;
     const now = clock.now();
     for (const digest of used) this.#usedAt.set(digest.replace("sha256:", ""), now);
@@ -118,7 +122,7 @@ export class BundleCache {
       if (idle < idleMs || this.#opening.has(join(dirname(path), key))) continue;
       this.#stamps.delete(path);
       // This includes the copies of ended tasks, which the engine may be removing too.
-      await removeTree(path).then(
+      await remove(path).then(
         () => log.write("info", "an unused bundle was deleted", { digest: key }),
         (error: unknown) => log.write("warn", "cannot delete a bundle", { error: String(error) }),
       );

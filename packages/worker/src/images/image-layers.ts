@@ -18,7 +18,7 @@ import type { WritePriority } from "@skein/common/disk-policy";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
-import { requireRoom } from "@skein/common/system/fs/disk-space";
+import { type Eviction, requireRoom } from "@skein/common/system/fs/disk-space";
 import { removeTree, setAside } from "@skein/common/system/fs/remove-tree";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
@@ -120,14 +120,14 @@ export class ImageLayerCache {
     for (const path of this.#setAside(expired)) await removeTree(path);
   }
 
-  /** Like `sweep`, but takes the least recently used images early while `isNeeded`. */
-  async evict(isNeeded: () => boolean, kept: () => readonly string[]): Promise<void> {
-    await this.blobs.sweep(0);
-    while (isNeeded()) {
+  /** Like `sweep`, but takes the least recently used images early, as far as needed. */
+  async evict(eviction: Eviction, kept: () => readonly string[]): Promise<void> {
+    eviction.count((await this.blobs.sweep(0)).deletedBytes);
+    while (eviction.findNeed()) {
       const spared = new Set(kept().map(toHex));
       const oldest = this.#listIdle(EVICTION_GRACE_MS).find((name) => !spared.has(name));
       if (oldest === undefined) return;
-      for (const path of this.#setAside([oldest])) await removeTree(path);
+      for (const path of this.#setAside([oldest])) await eviction.remove(path);
     }
   }
 

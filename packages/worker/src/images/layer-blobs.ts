@@ -77,15 +77,17 @@ export class LayerBlobCache {
   }
 
   /** Deletes blobs that were unpacked at least `retentionMs` ago, or left by a previous agent. */
-  async sweep(retentionMs = LAYER_BLOB_RETENTION_MS): Promise<void> {
-    if (!existsSync(this.#directory)) return;
+  async sweep(retentionMs = LAYER_BLOB_RETENTION_MS): Promise<{ readonly deletedBytes: number }> {
+    if (!existsSync(this.#directory)) return { deletedBytes: 0 };
     const files = await this.#open();
+    const before = files.removedBytes;
     for (const digest of files.sizes.keys()) {
       const age = this.#clock.now() - (this.#unpackedAt.get(digest) ?? Number.NEGATIVE_INFINITY);
       if (this.#busy.has(digest) || age < retentionMs) continue;
       this.#unpackedAt.delete(digest);
       await files.remove(digest);
     }
+    return { deletedBytes: files.removedBytes - before };
   }
 
   /** The handler of `/bundles` on a worker's port. */

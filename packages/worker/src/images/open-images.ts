@@ -10,6 +10,8 @@ import type { Log } from "@skein/common/io/log";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { type ArchiveFetchDeps, fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { readBlocks } from "@skein/common/system/fs/blocks";
+import type { Eviction } from "@skein/common/system/fs/disk-space";
+import { freesSpaceLate } from "@skein/common/system/fs/file-system";
 import { requestEviction } from "@skein/common/system/http/eviction-request";
 import { BoundedCache } from "@skein/common/system/image/bounded-cache";
 import { computeBlobDigest, decodeImageConfig } from "@skein/common/system/image/documents";
@@ -86,16 +88,12 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
       {
         kind: "unpacked",
         directory: options.cacheDirectory,
-        evict: (findNeed) => layers.evict(() => findNeed() !== undefined, kept),
+        evict: (eviction) => layers.evict(eviction, kept),
       },
       {
         kind: "images",
         directory: stateDir,
-        evict: async (_findNeed, request) => {
-          await (await STORES.get(stateDir))?.sweep();
-          const socket = cluster?.managerSocket();
-          if (socket !== undefined) await requestEviction(socket, "images", request);
-        },
+        evict: (eviction) => evictStoredImages(eviction, stateDir, cluster?.managerSocket()),
       },
     ],
     sendLayer: layers.blobs.accept,
@@ -267,4 +265,22 @@ async function readProgress(response: IncomingMessage, report: ProgressReporter)
     if (message.error !== undefined) throw new Error(message.error);
     report(message);
   }
+}
+
+async function evictStoredImages(
+  eviction: Eviction,
+  stateDir: string,
+  managerSocket: string | undefined,
+): Promise<void> {
+  const store = await STORES.get(stateDir);
+  if (store !== undefined) {
+    const before = store.files.removedBytes;
+    await store.sweep();
+    eviction.count(store.files.removedBytes - before);
+  }
+
+  const need = eviction.findNeed();
+  if (managerSocket === undefined || need === undefined) return;
+  const bytes = freesSpaceLate(stateDir) && need.files === 0 ? need.bytes : undefined;
+  eviction.count(await requestEviction(managerSocket, "images", eviction.request, bytes));
 }

@@ -163,6 +163,7 @@ function watchHost(
     findFaults: () => [
       ...disks.faults(),
       ...runtime.anonymousCopies.faults(),
+      ...runtime.endedLayers.faults(),
       ...runtime.shortages.faults(),
       ...planes.faults.list(planes.plane?.lastError),
       ...paths.faults(),

@@ -5,11 +5,10 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { type EvictionSource, setEvictor } from "@skein/common/system/fs/disk-space";
 import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
-import type { AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
+import { Evictor } from "../eviction/shell/evictor.ts";
 import { EVICTION_GRACE_MS } from "../limits.ts";
 import type { NodeContext } from "./context.ts";
-import { Evictor } from "./evictor.ts";
-import type { Content } from "./task-runtime.ts";
+import type { Content, TaskRuntime } from "./task-runtime.ts";
 
 /** How often a node looks for unused bundles. */
 const BUNDLE_SWEEP_MS = 60_000;
@@ -17,7 +16,7 @@ const BUNDLE_SWEEP_MS = 60_000;
 export function startCleanup(
   { clock, log }: NodeContext,
   { bundles, images, builder, fetcher }: Content,
-  anonymousCopies: AnonymousCopies,
+  { anonymousCopies, endedLayers }: TaskRuntime,
   worker: Worker,
 ): () => void {
   let tasks = () => worker.tasks();
@@ -37,12 +36,18 @@ export function startCleanup(
     {
       kind: "unpacked",
       directory: bundles.directory,
-      evict: () => bundles.sweep(withHeld(kept()), EVICTION_GRACE_MS),
+      evict: ({ remove }) => bundles.sweep(withHeld(kept()), EVICTION_GRACE_MS, remove),
     },
     ...builder.listEvictionSources(),
-    anonymousCopies.toEvictionSource(),
   ];
-  const stopEvicting = setEvictor(new Evictor({ sources, clock, log }).evict);
+  const data = [
+    endedLayers.toDataSource(
+      () => tasks(),
+      () => worker.info().connected,
+    ),
+    anonymousCopies.toDataSource(),
+  ];
+  const stopEvicting = setEvictor(new Evictor({ sources, data, clock, log }).evict);
 
   return () => {
     stopEvicting();

@@ -92,7 +92,7 @@ export async function startNode(
   void node.exits.started().then(() => worker.openSession());
   void rememberDisks(runtime.base.volumes, [...worker.tasks(), ...node.standalone.tasks()]);
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
-  closers.push(startCleanup(context, content, runtime.anonymousCopies, worker));
+  closers.push(startCleanup(context, content, runtime, worker));
   if (pending !== undefined) {
     if (!status.isRemoved) await waitUntilConnected(worker, stateDir);
     if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);

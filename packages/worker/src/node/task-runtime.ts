@@ -33,6 +33,7 @@ import type { ProcessEngineOptions } from "../engine/process-engine.ts";
 import { createProcessEngine, type ProcessEngine } from "../engine/process-engine.ts";
 import { AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
 import { VolumeStore } from "../engine/volumes/store.ts";
+import { EndedLayers } from "../eviction/shell/ended-layers.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import { openNodeImageService } from "../images/open-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
@@ -61,6 +62,7 @@ export interface TaskRuntime {
   readonly shortages: ShortageWatcher;
   readonly engine: ProcessEngine;
   readonly anonymousCopies: AnonymousCopies;
+  readonly endedLayers: EndedLayers;
   readonly watchdog: GuardProcessWatchdog;
   /** Undefined without local restarts. */
   readonly keptFiles: KeptFileStore | undefined;
@@ -98,6 +100,7 @@ export function openTaskRuntime(
   return {
     base,
     anonymousCopies,
+    endedLayers: new EndedLayers(directory, log),
     cgroups,
     shortages: new ShortageWatcher({ clock, log }),
     keptFiles: openKeptFiles(stateDir, secrets, log),

@@ -251,7 +251,7 @@ async function history(name: string, flags: ServiceCommandFlags): Promise<void> 
   for (const version of versions) {
     const { until } = version;
     const when = until === undefined ? "current" : `until ${until.slice(0, 19).replace("T", " ")}`;
-    print(`version ${version.version} (${when})`);
+    print(`version ${version.version} (${when}${version.imageGone ? ", image gone" : ""})`);
     printSpecChanges(version.changes);
   }
 }

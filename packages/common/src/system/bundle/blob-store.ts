@@ -18,6 +18,7 @@ import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { readBlocks, toBlocks } from "../fs/blocks.ts";
 import { measureDiskSpace, requireRoom } from "../fs/disk-space.ts";
+import { identifyDisk } from "../fs/file-system.ts";
 import { removeTree } from "../fs/remove-tree.ts";
 import { syncPath } from "../fs/replace-file.ts";
 import { afterFsyncDelay } from "../fs/slow-disk.ts";
@@ -38,6 +39,7 @@ const PREFIX = "sha256:";
 
 export class BlobStore {
   readonly #directory: string;
+  #removedBytes = 0;
   readonly #bytes = new Map<string, number>();
   readonly #downloads = new Map<string, Promise<unknown>>();
   readonly #leases = new Map<string, number>();
@@ -159,8 +161,13 @@ export class BlobStore {
     );
   }
 
-  measureDisk(): DiskSpace {
-    return measureDiskSpace(this.#directory);
+  /** The sum of all blobs that this process has removed. */
+  get removedBytes(): number {
+    return this.#removedBytes;
+  }
+
+  measureDisk(): DiskSpace & { readonly disk: string } {
+    return { disk: identifyDisk(this.#directory), ...measureDiskSpace(this.#directory) };
   }
 
   checkSpace(bytes: number): Promise<void> {
@@ -208,6 +215,7 @@ export class BlobStore {
   }
 
   async remove(digest: string): Promise<void> {
+    this.#removedBytes += this.#bytes.get(digest) ?? 0;
     this.#bytes.delete(digest);
     this.#leases.delete(digest);
     await fs.rm(this.path(digest), { force: true });

@@ -111,9 +111,16 @@ export async function serveImageRoute(
 
 async function evict({ store, query }: ImageRequest): Promise<object> {
   const request = parseEvictionRequest(query);
-  const isSatisfied = () => !findEvictionNeed("images", store.files.measureDisk(), request);
-  await store.evict?.(isSatisfied);
-  return {};
+  const neededBytes = Number(query.get("needed") ?? Number.POSITIVE_INFINITY);
+  const { files } = store;
+  const before = files.removedBytes;
+
+  await store.evict?.(
+    () =>
+      files.removedBytes - before >= neededBytes ||
+      !findEvictionNeed("images", files.measureDisk(), request),
+  );
+  return { deletedBytes: files.removedBytes - before };
 }
 
 function toTransfer({ query, headers, report, signal }: ImageRequest): ImageTransferOptions {

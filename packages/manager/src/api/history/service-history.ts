@@ -4,15 +4,13 @@ import { withExactForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson, parseGoJson } from "@skein/common/api/go-json";
 import type { ServiceVersion, SpecChange } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import type { Service } from "@skein/common/model/service";
+import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { maskMountPasswords } from "@skein/common/model/volume-options";
 
-export function listServiceVersions({
-  spec,
-  specIndex,
-  history = [],
-  droppedSpecs = 0,
-}: Service): readonly ServiceVersion[] {
+export function listServiceVersions(
+  { spec, specIndex, history = [], droppedSpecs = 0 }: Service,
+  lacksImage?: (spec: ServiceSpec) => boolean,
+): readonly ServiceVersion[] {
   const all = [{ specIndex, spec, until: undefined }, ...history];
   return all.map(({ specIndex: version, spec: current, until }, index) => {
     const before = all[index + 1]?.spec.engine;
@@ -20,6 +18,7 @@ export function listServiceVersions({
       version,
       number: droppedSpecs + all.length - index,
       current: index === 0,
+      ...(lacksImage?.(current) && { imageGone: true }),
       ...(until === undefined ? {} : { until: formatWallTime(until) }),
       changes: before === undefined ? [] : diffServiceSpecs(before, current.engine),
     };

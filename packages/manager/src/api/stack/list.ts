@@ -4,6 +4,7 @@ import type { StackResponse, StackSummary } from "@skein/common/api/skein-respon
 import { formatWallTime } from "@skein/common/api/time";
 import { mayReturn, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
+import { listServicesWithoutImage } from "../history/gone-sources.ts";
 import { belongsToStack } from "./types.ts";
 
 export function listStacks(view: ClusterView): readonly StackSummary[] {
@@ -29,7 +30,11 @@ function summary(view: ClusterView, name: string): StackSummary {
   };
 }
 
-export function stackToJson(stack: Stack): StackResponse {
+export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
+  const describeGone = (compose: string): { ImagesGone?: string[] } => {
+    const services = listServicesWithoutImage(view, compose);
+    return services.length > 0 ? { ImagesGone: [...services] } : {};
+  };
   return {
     ID: stack.id,
     Name: stack.name,
@@ -48,6 +53,7 @@ export function stackToJson(stack: Stack): StackResponse {
         ...(abandoned && { Abandoned: true }),
         ...(outcome && { Outcome: outcome }),
         ...(failure && { Failure: failure }),
+        ...describeGone(compose),
       }),
     ),
   };

@@ -254,7 +254,8 @@ function diskProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] 
   ];
   if (effects.length === 0) return node.description.diskLow ? [describeLowDisk(node)] : [];
   const problem = `its disk is full: ${effects.join("; ")}`;
-  const remedy = "free some space in its state directory; it resumes automatically";
+  const remedy =
+    "free some space in its state directory (see skein system df); it resumes automatically";
   return [{ ...aboutNode("disk-full", node), problem, remedy }];
 }
 

@@ -2,6 +2,7 @@
  * `skein backup --verify`: restores what a rebuild would restore to private scratch space, one
  * repository at a time. It writes nothing to the destination, not even a lock.
  */
+
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import {
@@ -10,6 +11,7 @@ import {
   locateRepository,
 } from "@skein/common/model/offsite";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import { runAboveReserve } from "@skein/common/system/fs/disk-space";
 import {
   downloadClusterBackup,
   listClusterSnapshots,
@@ -109,7 +111,9 @@ export class Verification {
     const { destination, scratch } = this.#deps;
     // The manager itself must read the cluster's files, so only a set's keep their owners.
     const options = { scratch, inUserNamespace: repository !== CLUSTER_REPOSITORY };
-    return withRestic(locateRepository(destination, repository), options, use);
+    return runAboveReserve(scratch, (signal) =>
+      withRestic(locateRepository(destination, repository), { signal, ...options }, use),
+    );
   }
 
   async #restoreCluster(restic: Restic): Promise<number> {

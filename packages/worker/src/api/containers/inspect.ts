@@ -16,6 +16,7 @@ import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import type { ExecRegistry } from "../exec/registry.ts";
 import { listLocalContainers, requireContainer, requireRunningContainer } from "./lookup.ts";
+import { withLayerSizes } from "./size.ts";
 
 /** Output of `ps` that is read: 10,000 processes with long command lines. */
 const TOP_OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
@@ -29,7 +30,8 @@ export async function serveContainerList(
   const standaloneOnly = hasQueryFlag(request, "single");
   const known = listLocalContainers(deps).filter((row) => !standaloneOnly || isStandalone(row));
   const rows = orThrow(listContainers(known, request.query));
-  const complete = await withTaskImages(rows, deps.images.readConfig);
+  const sized = context.withSize ? await withLayerSizes(deps, rows) : rows;
+  const complete = await withTaskImages(sized, deps.images.readConfig);
   return json(complete.map((row) => toContainerSummary(row, context)));
 }
 
@@ -39,13 +41,15 @@ export async function serveContainerInspect(
   execs: ExecRegistry,
 ): Promise<Reply> {
   const container = requireContainer(deps, request.subject);
-  const [complete = container] = await withTaskImages([container], deps.images.readConfig);
+  const withSize = hasQueryFlag(request, "size");
+  const sized = withSize ? await withLayerSizes(deps, [container]) : [container];
+  const [complete = container] = await withTaskImages(sized, deps.images.readConfig);
   const body = inspectContainer(withExpandedTemplates(complete), {
     networkId: "",
     logPath: `${deps.engine.directory(container.taskId)}/stdout`,
     volumePaths: await findVolumePaths(deps, container),
     execIds: execs.listRunning(container.taskId),
-    withSize: hasQueryFlag(request, "size"),
+    withSize,
   });
   return json(body);
 }

@@ -1,6 +1,5 @@
 /** `docker diff`, `export` and `commit`. The builder process reads the container's files. */
 
-import { join } from "node:path";
 import { badRequest } from "@skein/common/api/api-error";
 import { containerName } from "@skein/common/api/container";
 import { buildContainerConfig } from "@skein/common/api/container-config";
@@ -19,7 +18,7 @@ import { withTaskImages } from "@skein/common/system/image/task-images";
 import * as v from "valibot";
 import type { ContainerLayerClient } from "../../builder/builder.ts";
 import type { ContainerLayerJob, ContainerLayerResult } from "../../builder/protocol.ts";
-import { CONTAINER_DIRECTORY } from "../../engine/task-files.ts";
+import { isLayerDeleted, locateWritableLayer } from "../../engine/container/writable-layer.ts";
 import type { NodeImage } from "../../images/node-images.ts";
 import { toCommandArgs } from "../create/image-defaults.ts";
 import { type ContainerCreateRequest, containerCreateShape } from "../create/shapes.ts";
@@ -139,14 +138,20 @@ async function readLayer<T>(
   client: Omit<ContainerLayerClient<T>, "signal">,
 ): Promise<T> {
   const { action, container, digest, signal } = request;
-  const upper = join(deps.engine.directory(container.taskId), CONTAINER_DIRECTORY, "upper");
+  const directory = deps.engine.directory(container.taskId);
+  const upper = locateWritableLayer(directory);
+  const requireLayer = (): void => {
+    if (isLayerDeleted(directory)) throw new Error("its writable layer was pruned or evicted");
+  };
   const use = (result: ContainerLayerResult): Promise<T> => {
     // Its files may have been deleted while they were read.
     if (getContainer(deps, container.taskId) === undefined) throw new Error("it was removed");
+    requireLayer();
     return client.use(result);
   };
   const releaseImage = deps.images.hold(() => [digest]);
   try {
+    requireLayer();
     const layers = await deps.images.unpack(digest);
     return await deps.builder.readContainer({ action, upper, layers }, { ...client, signal, use });
   } catch (error) {

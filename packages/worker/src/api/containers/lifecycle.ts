@@ -9,6 +9,7 @@
 import { execFile } from "node:child_process";
 import { JSON_CONTENT_TYPE } from "@skein/common/api/api-version";
 import {
+  buildContainerLabels,
   containerId,
   containerName,
   containerState,
@@ -30,6 +31,11 @@ import { hasQueryFlag, type RouteRequest, requireBody } from "@skein/common/syst
 import { withTaskImages } from "@skein/common/system/image/task-images";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { systemClock } from "@skein/common/system/system-clock";
+import {
+  deleteWritableLayer,
+  hasIdleLayer,
+  locateWritableLayer,
+} from "../../engine/container/writable-layer.ts";
 import { HOST_TOOL_TIMEOUT_MS, REAP_WAIT_MS, STOP_GRACE_DEFAULT_MS } from "../../limits.ts";
 import { shouldRestart } from "../../standalone/restart-policy.ts";
 import { parseUpdateRequest } from "../create/request.ts";
@@ -40,6 +46,7 @@ import {
   getContainer,
   hasProcess,
   isRunning,
+  listEndedTasks,
   requireAfterStart,
   requireContainer,
   waitForStart,
@@ -250,7 +257,10 @@ export async function removeContainer(deps: ContainerDeps, request: RouteRequest
   return empty(204);
 }
 
-/** Removes this node's standalone containers that have exited or never started. */
+/**
+ * Removes this node's standalone containers that have exited or never started. An ended task loses
+ * only its writable layer, because its status and output are part of its service's history.
+ */
 export async function pruneContainers(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const matches = parsePruneFilter(request);
   const removed: string[] = [];
@@ -263,6 +273,14 @@ export async function pruneContainers(deps: ContainerDeps, request: RouteRequest
     if (!(await deps.standalone.remove(taskId, false)).ok) continue;
     removed.push(containerId(taskId));
     SpaceReclaimed += bytes;
+  }
+
+  for (const task of listEndedTasks(deps)) {
+    const directory = deps.engine.directory(task.taskId);
+    if (!matches(buildContainerLabels(task), task.createdAt) || !hasIdleLayer(directory)) continue;
+    SpaceReclaimed += await measureDiskUsage(locateWritableLayer(directory));
+    await deleteWritableLayer(directory);
+    removed.push(containerId(task.taskId));
   }
   return json({ ContainersDeleted: removed.length === 0 ? null : removed, SpaceReclaimed });
 }

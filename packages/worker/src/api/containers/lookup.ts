@@ -3,7 +3,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Checked } from "@skein/common/api/api-error";
-import { containerId, containerState } from "@skein/common/api/container";
+import { containerId, containerState, isStandalone } from "@skein/common/api/container";
 import { findContainer, noSuchContainer } from "@skein/common/api/find-container";
 import type { TaskId } from "@skein/common/ids";
 import { isContainerImage } from "@skein/common/image/reference";
@@ -13,11 +13,20 @@ import { ApiException, orThrow } from "@skein/common/system/http/reply";
 import { decodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { expandTaskMounts } from "../../agent/run-spec.ts";
 import { resolveTaskIdentity } from "../../agent/task-user.ts";
+import { decideLayerUse } from "../../eviction/layer-use.ts";
 import { REAP_WAIT_MS } from "../../limits.ts";
 import type { ContainerDeps, ContainerTask, LocalContainer } from "../deps.ts";
 
 export function listLocalContainers(deps: ContainerDeps): readonly LocalContainer[] {
   return deps.worker.tasks().flatMap((task) => toContainer(deps, task) ?? []);
+}
+
+/** The tasks that have ended, and do not restart in place. */
+export function listEndedTasks(deps: ContainerDeps): readonly LocalContainer[] {
+  const node = { hasLeader: deps.machine?.().connected === true, wall: Date.now() };
+  return listLocalContainers(deps).filter(
+    (row) => !isStandalone(row) && decideLayerUse(row.assignment, row.status, node) === "unneeded",
+  );
 }
 
 export function findLocalContainer(

@@ -19,6 +19,7 @@ import {
   type FileMount,
   OPEN_DIRECTORY_FLAGS,
 } from "../../engine/container/container-files.ts";
+import { COPY_SCRATCH_PREFIX } from "../../engine/container/writable-layer.ts";
 import { containsPath } from "../../engine/mounts/mount-plan.ts";
 import { CONTAINER_DIRECTORY } from "../../engine/task-files.ts";
 import { OVERLAY_MOUNT, orderOverlayLayers } from "../../images/lower-layers.ts";
@@ -46,7 +47,7 @@ export async function withContainerFiles<T>(
   try {
     if (root === undefined) {
       await fs.mkdir(directory, { recursive: true });
-      scratch = await fs.mkdtemp(join(directory, "copy-"));
+      scratch = await fs.mkdtemp(join(directory, COPY_SCRATCH_PREFIX));
       root = await mountLayers(scratch, orderOverlayLayers(await deps.images.unpack(digest)));
     }
     const readOnly = container.spec.process.readOnly === true;

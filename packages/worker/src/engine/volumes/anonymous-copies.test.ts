@@ -64,14 +64,11 @@ describe("retired copies of anonymous volumes", () => {
     ]);
   });
 
-  it("are evicted only if that is enough, which is reported for a day", async () => {
+  it("are reported for a day after their eviction", async () => {
     for (const bytes of [1, 100_000, 500_000]) await createTask("x".repeat(bytes)).remove();
-    const evict = (bytes: number) =>
-      copies.toEvictionSource().evict(() => (copies.list()[2] ? { bytes, files: 0 } : undefined));
-    await evict(1e6);
     expect(copies.faults()).to.deep.equal([]);
 
-    await evict(90_000);
+    await copies.toDataSource().list()[1]?.evict();
     await restart();
     expect(readRows().map((row) => row.length)).to.have.members([1, 500_000]);
     expect(copies.faults()[0]?.problem).to.match(/lack of disk space.*db:\/data/);

@@ -12,9 +12,10 @@ import { existsSync, promises as fs, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { Log } from "@skein/common/io/log";
 import { type AnonymousCopy, anonymousCopySchema } from "@skein/common/model/anonymous-copy";
-import { EVICTION_CHECK, type MachineFault } from "@skein/common/model/machine-fault";
-import { decodeJson, SHORT_TEXT_MAX } from "@skein/common/schema";
-import { type EvictionSource } from "@skein/common/system/fs/disk-space";
+import { describeEviction, EVICTION_NOTICE_MS } from "@skein/common/model/eviction-notice";
+import type { MachineFault } from "@skein/common/model/machine-fault";
+import { decodeJson } from "@skein/common/schema";
+import type { DataSource, EvictableData } from "@skein/common/system/fs/disk-space";
 import { discardTree, removeTree, resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
@@ -25,14 +26,12 @@ import {
   inspectEndedVolume,
   listAnonymousVolumes,
 } from "../mounts/anonymous-volumes.ts";
-import { selectEvictedCopy, selectSurplusCopy } from "./retention.ts";
+import { selectSurplusCopy } from "./retention.ts";
 import { flushFileSystem, INCOMING, type VolumeStore } from "./store.ts";
 
 export const ANONYMOUS = ".anonymous";
 const SWEEP_MS = 60_000;
 const EVICTED = "evicted.json";
-/** How long `status` reports an evicted copy. */
-const EVICTION_NOTICE_MS = 24 * 3_600_000;
 
 export class AnonymousCopies {
   readonly #store: VolumeStore;
@@ -90,25 +89,21 @@ export class AnonymousCopies {
     return this.#enqueue(() => this.#delete(id, "discarded"));
   }
 
-  toEvictionSource(): EvictionSource {
-    const evict: EvictionSource["evict"] = async (findNeed) => {
-      for (let need = findNeed(); need !== undefined; need = findNeed()) {
-        const copy = selectEvictedCopy(this.list(), need);
-        if (copy === undefined) return;
-        await this.#enqueue(() => this.#evict(copy));
-      }
-    };
-    return { kind: "anonymous-copies", directory: this.#root, evict };
+  toDataSource(): DataSource {
+    const toData = (copy: AnonymousCopy): EvictableData => ({
+      id: copy.id,
+      kind: "copy",
+      path: join(this.#root, copy.id, "_data"),
+      evict: () => this.#enqueue(() => this.#evict(copy)),
+    });
+    // A copy that was too large to measure is the most likely to matter.
+    const list = () => this.list().filter(({ bytes }) => bytes > 0);
+    return { directory: this.#root, list: () => list().map(toData) };
   }
 
   faults(): readonly MachineFault[] {
-    if (this.#evicted.size === 0) return [];
-    const mounts = new Set([...this.#evicted.values()].map(({ mount }) => mount));
-    const names = [...mounts].join(", ");
-    const problem = `for lack of disk space, it deleted data that ended tasks left in ${names}`;
-    const remedy =
-      "keep data in named volumes, which are never evicted; this notice ends after a day";
-    return [{ check: EVICTION_CHECK, problem: problem.slice(0, SHORT_TEXT_MAX), remedy }];
+    const mounts = [...this.#evicted.values()].map(({ mount }) => mount);
+    return describeEviction("data that ended tasks left in", mounts);
   }
 
   /** Finds the copies on the disk, deletes the expired ones, and repeats what has failed. */

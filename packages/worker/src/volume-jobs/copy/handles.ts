@@ -3,9 +3,11 @@
  * does the same: the kernel resolves one name in the directory that is open as N. So it does not
  * matter what a task renames meanwhile, or how long a path is.
  */
+
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { errorMessage } from "@skein/common/error-message";
+import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { type Entry, quotePath, splitPath } from "./entry.ts";
 
 /** Names an inode without opening it. Opening a device or a FIFO could have effects, or block. */
@@ -134,6 +136,5 @@ export function syncFileSystem(fd: number): void {
 
 /** Free space for a user who is not root. */
 export function getFreeBytes(path: string): number {
-  const { bavail, bsize } = fs.statfsSync(path);
-  return bavail * bsize;
+  return measureDiskSpace(path).freeBytes;
 }

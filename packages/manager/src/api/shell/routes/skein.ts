@@ -20,6 +20,7 @@ import { validatePathLabel } from "../../engine/service-path.ts";
 import { readServiceSpec } from "../../engine/service-spec.ts";
 import { taskToEngine } from "../../engine/task.ts";
 import { explainObject } from "../../explain/explain.ts";
+import { lacksImage } from "../../history/gone-sources.ts";
 import { reconstructStateAt } from "../../history/past-state.ts";
 import { listServiceVersions } from "../../history/service-history.ts";
 import { buildTimeline } from "../../history/timeline.ts";
@@ -72,7 +73,7 @@ const planHandler = skeinHandler("plan", ["service"], (backend, request) => {
 
 const historyHandler = skeinHandler("show the history", [], (backend, request) => {
   const service = orThrow(resolveService(backend.view, request.subject));
-  return json(listServiceVersions(service));
+  return json(listServiceVersions(service, (spec) => lacksImage(backend.view, spec)));
 });
 
 /** The newest deleted tasks that are listed: more than a day of a job that runs every minute. */

@@ -45,7 +45,7 @@ const stackList = linearizable((backend) => json(listStacks(backend.view)));
 
 const stackInspect = linearizable((backend, { subject }) => {
   const stack = findStack(backend.view, subject);
-  if (stack !== undefined) return json(stackToJson(stack));
+  if (stack !== undefined) return json(stackToJson(backend.view, stack));
   return orThrow(notFound(subject));
 });
 
