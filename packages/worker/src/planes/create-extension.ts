@@ -12,6 +12,7 @@ import type { TcpBackend } from "../dataplane/shell/sockets/conn.ts";
 import { chooseDnsPort } from "../dns/shell/port.ts";
 import type { DnsServerOptions } from "../dns/shell/server.ts";
 import type { PoolMonitor } from "../pools/pool-monitor.ts";
+import type { BufferBudget } from "../pools/shell/buffer-budget.ts";
 import type { OwnNode } from "./loopback/direct-routes.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
 import { OverlayServices } from "./loopback/overlay.ts";
@@ -30,13 +31,14 @@ export interface PlaneExtensionOptions {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly monitor: PoolMonitor;
+  readonly buffers: BufferBudget;
   readonly post: (message: MessageFromDataPlane) => void;
 }
 
 export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneExtension {
   const { config, network, ...shared } = options;
   const { nodeId: self, address, plane = "loopback", taskPool: pool = "" } = config;
-  const { clock, log, metrics, monitor } = shared;
+  const { clock, log, metrics, monitor, buffers } = shared;
   const frames = new FrameTunnel({ address, network, ...shared });
   // Nodes with loopback addresses share one host, so on the kernel plane no traffic leaves it.
   if (plane === "kernel" && !address.startsWith("127.")) frames.connectToHostNetwork();
@@ -44,7 +46,7 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
   const hasTimeout = (): boolean => !skipsOutboundTimeout;
   let overlay: OverlayServices | undefined;
   const findService = (task: string): string => overlay?.findService(task) ?? task;
-  const egress = { hasTimeout, findService, monitor, clock };
+  const egress = { hasTimeout, findService, monitor, buffers, clock };
   const inner = { entry: import.meta.url, address, tunnel: frames, log, metrics, ...egress };
   const access = plane === "rootless" ? new InnerNetworkAccess(inner) : undefined;
   const broker = access?.broker;

@@ -11,6 +11,7 @@ import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { getGatewayAddress } from "../../agent/address.ts";
@@ -19,7 +20,9 @@ import type { DnsQuestion } from "../../dns/message.ts";
 import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
 import { DnsForwarder, readSystemDnsUpstreams } from "../../dns/shell/forwarder.ts";
 import type { RunSpec } from "../../engine/engine.ts";
+import { chooseBudgetBytes } from "../../pools/buffer-allowance.ts";
 import { PoolMonitor } from "../../pools/pool-monitor.ts";
+import { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import { InnerGateway } from "../rootless/gateway.ts";
 import { LazyNetworkPlane } from "../rootless/lazy-plane.ts";
 import type { TaskUdpSocket } from "../rootless/socket-broker.ts";
@@ -203,6 +206,7 @@ export class BridgeNetworks {
     this.#gateway = new InnerGateway(nsenterArgs, {
       ...this.#options,
       ...deps,
+      buffers: new BufferBudget({ limit: chooseBudgetBytes(readUsableMemoryBytes()), ...deps }),
       // Each container has an account of its own.
       findService: (address) => address,
       address: ADDRESS,

@@ -16,6 +16,7 @@ import {
   type TcpHandle,
 } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import type { PoolMonitor } from "../../pools/pool-monitor.ts";
+import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import { PoolGate } from "../../pools/shell/pool-gate.ts";
 import {
   decodeEgressDestination,
@@ -52,6 +53,7 @@ export interface EgressProxyOptions {
   /** The account of the task with this address. */
   readonly findService: (address: string) => string;
   readonly monitor: PoolMonitor;
+  readonly buffers: BufferBudget;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -183,6 +185,7 @@ export class EgressProxy {
   }
 
   #join(service: string, ends: OutboundEnds): void {
+    for (const { meter } of [ends.client, ends.server]) meter?.open(this.#options.buffers, service);
     const connection = new OutboundConnection(ends, () => {
       this.#outbound.delete(connection);
       this.#timeout.forget(ends.server);

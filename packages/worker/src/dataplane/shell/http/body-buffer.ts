@@ -7,8 +7,10 @@ import { randomUUID } from "node:crypto";
 import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../../limits.ts";
+import { type BufferBudget, BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
 import type { BodyFraming } from "../../http/http-fields.ts";
+import { HTTP_BUFFERED_BODIES_MAX } from "../../http/limits.ts";
 import type { Conn } from "../sockets/conn.ts";
 
 /** What all buffers of a node share. */
@@ -31,6 +33,13 @@ export interface BodyBufferEvents {
 
 export const BODY_TOO_LARGE = "the request's body is too large";
 
+export function hasRoomForBody(
+  { bodies, buffers }: { readonly bodies: BodyBuffers; readonly buffers: BufferBudget },
+  service: string,
+): boolean {
+  return bodies.arriving.size < HTTP_BUFFERED_BODIES_MAX && buffers.gate.admits(service);
+}
+
 export class BodyBuffer {
   /** The body's length so far, without the framing of chunks. */
   bytes = 0;
@@ -38,6 +47,8 @@ export class BodyBuffer {
   isSent = false;
   /** Call when the task's connection has room again. */
   resume: (() => void) | undefined;
+  /** Counts the body while it arrives. After that, it would keep its own request waiting. */
+  readonly meter = new BufferMeter();
   readonly #shared: BodyBuffers;
   readonly #events: BodyBufferEvents;
   readonly #reader: HttpBodyReader;
@@ -71,6 +82,7 @@ export class BodyBuffer {
     this.#reader.feed(sent, (part) => parts.push(part));
     const content = Buffer.concat(parts);
     this.bytes += content.length;
+    this.meter.set(Math.min(this.bytes, this.#tail.length));
     if (this.bytes > this.#bytesMax) {
       return this.#enqueue(() => this.#events.fail(413, BODY_TOO_LARGE));
     }
@@ -84,6 +96,7 @@ export class BodyBuffer {
     if (!this.#reader.isComplete()) return;
     this.#enqueue(() => {
       this.#shared.arriving.delete(this);
+      this.meter.close();
       this.#events.complete();
     });
   }
@@ -100,6 +113,7 @@ export class BodyBuffer {
     this.#isClosed = true;
     this.#task = undefined;
     this.#shared.arriving.delete(this);
+    this.meter.close();
     this.#shared.diskBytes -= this.#fileBytes;
     this.#steps.then(() => this.#file?.close()).catch(this.#fail);
   }

@@ -31,7 +31,7 @@ import {
 } from "../../http/http-rewrite.ts";
 import { setBodyLength, setResponseHeaders } from "../../http/label-rewrite.ts";
 import { HeadBuffer } from "../../http/large-heads.ts";
-import { HTTP_BUFFERED_BODIES_MAX, HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
+import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
 import { encodeProxyHeader } from "../../proxy-header.ts";
@@ -59,7 +59,7 @@ import {
   POOL_RESPONSE_MS_MAX,
   type RejectEffect,
 } from "../upstream.ts";
-import { BODY_TOO_LARGE, BodyBuffer } from "./body-buffer.ts";
+import { BODY_TOO_LARGE, BodyBuffer, hasRoomForBody } from "./body-buffer.ts";
 import { OVERLOADED } from "./load-shedder.ts";
 import { RequestWatch } from "./request-watch.ts";
 
@@ -172,18 +172,20 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   /** False if the request goes to a task now. It has passed the gate, which protects the disk. */
   #maybeBuffer(): boolean {
-    const { context } = this.#owner;
+    const { context, server } = this.#owner;
+    const service = context.admission.deps.findService(server.port, this.head);
     const limit = context.options(this.service).bufferBodyBytes;
     const length = bodyBytes(this.head.framing);
     const isExpecting = expectsContinue(this.head);
     const isSmall = (length ?? Infinity) <= HTTP_REPLAY_BYTES_MAX && !isExpecting;
-    const isFull = context.bodies.arriving.size >= HTTP_BUFFERED_BODIES_MAX;
+    const isFull = !hasRoomForBody(context, service);
     const bytesMax = length ?? limit;
     if (!bytesMax || limit === 0 || (limit === undefined && !isSmall)) return false;
     if (bytesMax > (limit ?? Infinity)) this.#fail(413, BODY_TOO_LARGE);
     else if (isSmall && (isFull || !this.wantsBody())) return false;
     else if (isFull) this.#fail(503, "too many uploads are in progress", "Try again later.");
     else this.#startBuffer(bytesMax, isExpecting);
+    this.#buffer?.meter.open(context.buffers, service);
     return true;
   }
 
