@@ -114,6 +114,23 @@ describe("ingress with a busy neighbour", function () {
     });
   }
 
+  it("does not reuse a connection after a slow response, when the task may be closing it", async () => {
+    const accepted: Socket[] = [];
+    const blog = await publish(entry, (socket) => {
+      accepted.push(socket);
+      socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n"));
+    });
+    const client = send(blog, GET);
+    await readStatus(client);
+    entry.skip(1000);
+    accepted[0]?.write("x");
+    await once(client, "data");
+
+    client.write(GET);
+    await readStatus(client);
+    expect(accepted).to.have.length(2);
+  });
+
   it("delays the largest holder's requests, refuses those beyond its queue, and names it", async () => {
     const [blog, shop] = [await publish(entry, sendPhotos), await publish(entry, sendPhotos)];
     const stalled = fillAccount(entry, blog.service);
