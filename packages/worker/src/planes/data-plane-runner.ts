@@ -8,6 +8,7 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker as Thread } from "node:worker_threads";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { DataPlaneChannel } from "../agent/worker.ts";
@@ -41,13 +42,19 @@ const DATA_PLANE_STABLE_MS = 10_000;
 const DATA_PLANE_CHECK_MS = 3000;
 /** Requests leave little garbage, so parallel GC threads cost more than they save. */
 export const DATA_PLANE_GC_FLAG = "--single-threaded-gc";
-/**
- * glibc returns the large TLS buffers of slow clients when they are freed. That setting also fixes
- * the second one, whose default would shrink the heap after every collection (mallopt(3)).
- */
-const MALLOC_SETTINGS = { MALLOC_MMAP_THRESHOLD_: "262144", MALLOC_TRIM_THRESHOLD_: "16777216" };
 /** Read before any library is loaded on demand. */
 const RUNTIME_FILES = parseRuntimeFiles(readProcOrEmpty("/proc/self/maps"));
+
+/** On a server with no more memory than this, memory is scarcer than CPU time. */
+const SMALL_SERVER_BYTES = 2 * 1024 ** 3;
+
+/**
+ * glibc keeps the peak of its heap for good. On a small server, buffers that do not fit into the
+ * heap are mapped instead, so they go back to the system when they are freed (mallopt(3)).
+ */
+function chooseMallocSettings(): NodeJS.ProcessEnv {
+  return readUsableMemoryBytes() <= SMALL_SERVER_BYTES ? { MALLOC_MMAP_THRESHOLD_: "8000" } : {};
+}
 
 /** The worker's handle on its data plane. */
 export abstract class DataPlaneRunner implements DataPlaneChannel {
@@ -389,7 +396,11 @@ class DataPlaneProcess extends DataPlaneRunner {
       cwd: "/",
       detached: true,
       // This variable identifies the child as one of the node's processes.
-      env: { ...MALLOC_SETTINGS, ...process.env, SKEIN_NODE_ID: this.#argument.config.nodeId },
+      env: {
+        ...chooseMallocSettings(),
+        ...process.env,
+        SKEIN_NODE_ID: this.#argument.config.nodeId,
+      },
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
     this.#child = child;

@@ -31,7 +31,6 @@ import { ACCESS_LOG_DIRECTORY } from "../logs/log-files.ts";
 import { chooseBudgetBytes } from "../pools/buffer-allowance.ts";
 import { PoolMonitor } from "../pools/pool-monitor.ts";
 import { BufferBudget } from "../pools/shell/buffer-budget.ts";
-import { BufferCollector } from "./buffer-collector.ts";
 import { createPlaneExtension } from "./create-extension.ts";
 import { keepTicksFast } from "./keep-ticks-fast.ts";
 
@@ -80,8 +79,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
   const tcp: TcpBackend = { ...backend, listen: (at, events) => backend.listen(claim(at), events) };
   const monitor = new PoolMonitor();
   const limit = chooseBudgetBytes(readUsableMemoryBytes());
-  const { onBacklog } = new BufferCollector();
-  const buffers = new BufferBudget({ limit, clock, monitor, onBacklog });
+  const buffers = new BufferBudget({ limit, clock, monitor });
   const deps = { config, network: relayNetwork, tcp, clock, log, metrics, monitor, buffers, post };
   const directory = dirname(identityDirectory);
   const extension = createPlaneExtension({ ...deps, random, claim, directory });

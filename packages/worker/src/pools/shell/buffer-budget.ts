@@ -22,8 +22,6 @@ export interface BufferBudgetOptions {
   readonly limit: number;
   readonly clock: Clock;
   readonly monitor: PoolMonitor;
-  /** Called at each charge while a sixteenth of the budget is used. */
-  readonly onBacklog?: () => void;
 }
 
 interface Account {
@@ -37,14 +35,12 @@ interface Account {
 export class BufferBudget {
   readonly gate: PoolGate;
   readonly #clock: Clock;
-  readonly #onBacklog: (() => void) | undefined;
   /** The services that have an open meter. */
   readonly #accounts = new Map<string, Account>();
 
   constructor(options: BufferBudgetOptions) {
     const { limit, clock } = options;
     this.#clock = clock;
-    this.#onBacklog = options.onBacklog;
     // Open connections can overdraw the pool. That must not stop a service that holds little.
     const limits = { freeMin: limit / 256, waitMsMax: BUFFER_WAIT_MS_MAX, waitingMax: limit / 4 };
     this.gate = new PoolGate({ name: "buffers", ...limits, ...options });
@@ -94,7 +90,6 @@ export class BufferBudget {
     const { service, allowance: before } = account;
     if (bytes < 0) this.gate.release(service, -bytes);
     else this.gate.pool.take(service, bytes);
-    if (this.gate.pool.used > this.gate.pool.limit / 16) this.#onBacklog?.();
 
     account.allowance = chooseAllowance(before, this.gate.pool.share(service));
     if (account.allowance.fromShare <= before.fromShare) return;
