@@ -91,7 +91,7 @@ describe("ingress with a busy neighbour", function () {
   }
 
   for (const where of ["the same", "another"]) {
-    it(`serves every photo from ${where} node within the budget, and the neighbour meanwhile`, async () => {
+    it(`serves every photo from ${where} node within the budget, and a neighbour`, async () => {
       const node = where === "another" ? other : entry;
       const blog = await publish(node, sendPhotos, { certificates: ["site"] });
       const shop = await publish(node, sendPhotos);
@@ -114,7 +114,7 @@ describe("ingress with a busy neighbour", function () {
     });
   }
 
-  it("does not reuse a connection after a slow response, when the task may be closing it", async () => {
+  it("does not reuse a connection to a task after a slow response", async () => {
     const accepted: Socket[] = [];
     const blog = await publish(entry, (socket) => {
       accepted.push(socket);
@@ -131,7 +131,7 @@ describe("ingress with a busy neighbour", function () {
     expect(accepted).to.have.length(2);
   });
 
-  it("delays the largest holder's requests, refuses those beyond its queue, and names it", async () => {
+  it("delays the largest holder's requests, refuses the excess, and names it", async () => {
     const [blog, shop] = [await publish(entry, sendPhotos), await publish(entry, sendPhotos)];
     const stalled = fillAccount(entry, blog.service);
 

@@ -81,7 +81,7 @@ describe("streams on a shared link", function () {
     expect(slowestMs(visits)).to.be.below(100);
   });
 
-  it("refuses only new work of the service whose clients stall, and keeps its open streams moving", async () => {
+  it("refuses only new work of the service whose clients stall", async () => {
     const world = new StreamWorld({ ...SMALL, budgetBytes: 16 * MIB });
     const open = world.add("blog", 0, REQUEST, { sends: MIB, sendsFrom: 20_000 });
     const stalled = { ...REQUEST, readsFrom: 100_000 };

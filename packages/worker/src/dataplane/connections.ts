@@ -149,11 +149,11 @@ export class ProxyConnections {
     const route =
       transport === "udp" ? this.#balancer.findUdp(port) : this.#balancer.find(port, request);
     if (route === undefined)
-      return [rejected(id, "unknown", `port ${port} has no matching service`)];
+      return [buildRejection(id, "unknown", `port ${port} has no matching service`)];
     const usage = this.#usage.get(route.key);
     if (usage.active + usage.pending >= PORT_CONNECTIONS_MAX) {
       this.#counters.add(route.serviceName, "rejected"); // C4
-      return [rejected(id, "full", `port ${port} has too many connections`)];
+      return [buildRejection(id, "full", `port ${port} has too many connections`)];
     }
     usage.pending += 1;
     const meter: ServiceCounter = request === undefined ? "connections" : "requests";
@@ -237,7 +237,7 @@ export class ProxyConnections {
     this.#balancer.failed(active.task, now);
     if (this.#pending.get(id) !== undefined) return []; // Its hedge goes on as a retry.
     if (this.#spendRetry(active)) return this.#retry(now, id, active);
-    return [rejected(id, "down", "retry budget exhausted")];
+    return [buildRejection(id, "down", "retry budget exhausted")];
   }
 
   /** C7. The task has not failed, so it may be chosen again. */
@@ -451,7 +451,7 @@ export class ProxyConnections {
     this.#count(pending.route, "failures");
     this.#settle(pending);
     const service = this.#balancer.route(pending.route)?.serviceName ?? "the service";
-    return [rejected(pending.id, "down", `no task of ${service} is available`)];
+    return [buildRejection(pending.id, "down", `no task of ${service} is available`)];
   }
 
   #settle(pending: PendingConnection): void {
@@ -490,7 +490,11 @@ export class ProxyConnections {
   }
 }
 
-function rejected(id: number, code: RejectCode, reason: string): ConnectionEffect {
+export function buildRejection(
+  id: number,
+  code: RejectCode,
+  reason: string,
+): Extract<ConnectionEffect, { kind: "reject" }> {
   return { kind: "reject", id, code, reason };
 }
 

@@ -54,7 +54,7 @@ describe("shared pool", () => {
 });
 
 describe("queue of a shared pool", () => {
-  it("delays a service's work in order, refuses it late or beyond its places, and passes others", () => {
+  it("delays a service's work in order, refuses the excess, and passes others", () => {
     const pool = new SharedPool(8);
     const queue = new PoolQueue(pool, { waitMsMax: 100, waitingMax: 3 });
     const [first, cancelled, last] = [{}, {}, {}];

@@ -9,7 +9,7 @@ import {
   type BufferMeter,
   WAITING_BYTES,
 } from "../../pools/shell/buffer-budget.ts";
-import type { ClientRequest } from "../connections.ts";
+import { buildRejection, type ClientRequest } from "../connections.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
 import type { BackendRequester } from "./upstream.ts";
@@ -126,7 +126,7 @@ export class AdmissionTicket {
 
   #reject(reason: string): void {
     const { applicant, input } = this.#application;
-    applicant.reject({ kind: "reject", id: input.id, code: "full", reason });
+    applicant.reject(buildRejection(input.id, "full", reason));
   }
 
   #pace(): void {

@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { getBlockBytes } from "@skein/common/system/fs/file-system";
 import { HTTP_REPLAY_BYTES_MAX, READ_BUFFER_BYTES } from "../../../limits.ts";
 import { type BufferBudget, BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
@@ -124,9 +125,10 @@ export class BodyBuffer {
 
   async #write(bytes: Buffer): Promise<void> {
     const { directory, diskBytes } = this.#shared;
-    const { bavail, bsize } = await statfs(directory);
+    const stats = await statfs(directory);
+    const freeBytes = stats.bavail * getBlockBytes(directory, stats);
     // The node's own state is on this disk, so buffers leave as much free as they take.
-    if (diskBytes > bavail * bsize) throw new Error("buffers would take half of the free space");
+    if (diskBytes > freeBytes) throw new Error("buffers would take half of the free space");
     if (this.#file === undefined) {
       const path = join(directory, `body-${randomUUID()}`);
       this.#file = await open(path, "wx+", 0o600);
