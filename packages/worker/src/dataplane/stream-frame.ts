@@ -16,7 +16,12 @@ export const STREAM_ERROR_CODES = ["unknown-task", "draining", "unreachable", "b
 export type StreamErrorCode = (typeof STREAM_ERROR_CODES)[number];
 
 /** Bytes, or the same as latin1 text, which is cheaper for a short payload. */
-export type StreamPayload = Uint8Array | string;
+export type StreamPayload = PayloadBytes | string;
+
+interface PayloadBytes extends Uint8Array {
+  /** Set by `copyPayload`: the same bytes, behind room for a frame's head. */
+  readonly framed?: Buffer;
+}
 
 export type StreamFrame =
   | {
@@ -78,14 +83,26 @@ export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
 const TASK = /^[\w.:-]{1,64}$/;
 
+/** Copies bytes that must wait, so that their one frame needs no second copy. */
+export function copyPayload(payload: StreamPayload): StreamPayload {
+  if (typeof payload === "string") return payload;
+  const framed = copyBehindHead(payload);
+  return Object.assign(framed.subarray(STREAM_HEAD_BYTES), { framed });
+}
+
 export function encodeStreamFrame(stream: number, frame: StreamFrame): Buffer {
   const body = encodeBody(frame);
-  const bytes = Buffer.allocUnsafe(STREAM_HEAD_BYTES + body.length);
+  const bytes = (typeof body === "string" ? undefined : body.framed) ?? copyBehindHead(body);
   bytes[0] = STREAM_FRAME_KINDS[frame.kind];
   bytes[1] = stream >>> 24;
   bytes[2] = stream >>> 16;
   bytes[3] = stream >>> 8;
   bytes[4] = stream;
+  return bytes;
+}
+
+function copyBehindHead(body: StreamPayload): Buffer {
+  const bytes = Buffer.allocUnsafe(STREAM_HEAD_BYTES + body.length);
   if (typeof body === "string") bytes.write(body, STREAM_HEAD_BYTES, "latin1");
   else bytes.set(body, STREAM_HEAD_BYTES);
   return bytes;

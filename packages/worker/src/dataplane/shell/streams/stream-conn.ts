@@ -2,15 +2,14 @@
  * An accepted stream as a `Conn`. It performs the effects that `StreamFlow` decides. Written bytes
  * wait here until the stream has credit and the link gives it a turn.
  *
- * A socket that feeds a stream is read into the thread's shared buffer, and copied into its frame
- * if it need not wait. V8 counts new buffers towards its next full collection, so one for each
- * read is costly.
+ * A socket that feeds a stream is read into the thread's shared buffer, and copied once, into its
+ * frame. V8 counts new buffers towards its next full collection, so one for each read is costly.
  */
 import { unreachable } from "@skein/common/assert";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { PayloadQueue } from "../../payload-queue.ts";
 import { StreamFlow, type StreamFlowEffect } from "../../stream-flow.ts";
-import type { StreamFrame, StreamPayload } from "../../stream-frame.ts";
+import { copyPayload, type StreamFrame, type StreamPayload } from "../../stream-frame.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -122,7 +121,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     const fits = this.#unsent.bytes === 0 && bytes.length <= this.#flow.sendableBytes();
     if (fits && this.#mux.isFree()) this.#perform(this.#flow.read(bytes));
     else {
-      this.#unsent.push(typeof bytes === "string" ? bytes : Buffer.from(bytes));
+      this.#unsent.push(copyPayload(bytes));
       this.#advance();
     }
 
@@ -167,7 +166,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
 
   takeTurn(): void {
     for (let left = this.#sendableBytes(); left > 0 && this.#sendableBytes() > 0; ) {
-      const payload = this.#unsent.shift(left);
+      const payload = this.#unsent.shift(this.#sendableBytes());
       if (payload === undefined) break;
       left -= payload.length;
       this.#perform(this.#flow.read(payload));
