@@ -12,7 +12,7 @@ import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import type { MessageToDataPlane } from "../../packages/worker/src/dataplane/protocol.ts";
 import { DataPlaneHost } from "../../packages/worker/src/dataplane/shell/dataplane-host.ts";
 import { chooseTcpBackend } from "../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
-import { BUFFER_BUDGET_BYTES_MAX } from "../../packages/worker/src/pools/buffer-allowance.ts";
+import { BUFFER_BUDGET_BYTES_MAX } from "../../packages/worker/src/pools/limits.ts";
 import { PoolMonitor } from "../../packages/worker/src/pools/pool-monitor.ts";
 import { BufferBudget } from "../../packages/worker/src/pools/shell/buffer-budget.ts";
 

@@ -4,7 +4,7 @@ import * as http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { systemClock } from "@skein/common/system/system-clock";
-import { BUFFER_BUDGET_BYTES_MIN } from "@skein/worker/pools/buffer-allowance";
+import { BUFFER_BUDGET_BYTES_MIN } from "@skein/worker/pools/limits";
 import { BufferMeter } from "@skein/worker/pools/shell/buffer-budget";
 import { expect } from "chai";
 import { createSelfSigned } from "../support/tls.ts";

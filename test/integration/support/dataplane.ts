@@ -35,7 +35,7 @@ import type {
 import { chooseDnsPort } from "../../../packages/worker/src/dns/shell/port.ts";
 import { CONNECT_HEDGE_DELAY_MS } from "../../../packages/worker/src/limits.ts";
 import { createPlaneExtension } from "../../../packages/worker/src/planes/create-extension.ts";
-import { BUFFER_BUDGET_BYTES_MIN } from "../../../packages/worker/src/pools/buffer-allowance.ts";
+import { BUFFER_BUDGET_BYTES_MIN } from "../../../packages/worker/src/pools/limits.ts";
 import { BufferBudget } from "../../../packages/worker/src/pools/shell/buffer-budget.ts";
 
 /** Derived from the pid, so that parallel runs do not collide. */

@@ -4,11 +4,10 @@
  * clients starve nobody, and a proxy and its backend cannot deadlock.
  */
 import { READ_BUFFER_BYTES, SPLICE_QUEUE_BYTES_MAX, STREAM_WINDOW_BYTES } from "../limits.ts";
+import { BUFFER_BUDGET_BYTES_MAX, BUFFER_BUDGET_BYTES_MIN } from "./limits.ts";
 
-/** The budget is this part of the node's memory. Garbage and TLS take about as much again. */
+/** The budget is this part of the node's memory. Garbage and TLS sessions come on top. */
 const MEMORY_PER_BUDGET = 16;
-export const BUFFER_BUDGET_BYTES_MIN = 32 * 1024 * 1024;
-export const BUFFER_BUDGET_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface Allowance {
   /** It applies from this share of the pool on. */

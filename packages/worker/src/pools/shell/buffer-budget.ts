@@ -6,11 +6,10 @@ import {
   FULL_ALLOWANCE,
   LEAST_ALLOWANCE,
 } from "../buffer-allowance.ts";
+import { BUFFER_WAIT_MS_MAX } from "../limits.ts";
 import type { PoolMonitor } from "../pool-monitor.ts";
 import { type GatedWork, PoolGate } from "./pool-gate.ts";
 
-/** How long new work waits for room in its service's account. */
-export const BUFFER_WAIT_MS_MAX = 30_000;
 /** About the memory of a request or a connection that waits. */
 export const WAITING_BYTES = 6 * 1024;
 /** Bytes are charged in these units, so that a small response costs no bookkeeping. */
