@@ -131,7 +131,15 @@ export const RELEASES: readonly Release[] = [
       "reports of data that an ended task left behind",
     ],
   },
-  { version: "0.16.0", formats: {}, features: [] },
+  {
+    version: "0.16.0",
+    formats: { COMMAND_VERSION: 17 },
+    features: [
+      "Deployments that are judged by their site",
+      "automatic rollbacks past an untouched volume",
+      "going forward again after an automatic rollback",
+    ],
+  },
 ];
 
 /** The formats of the last of these releases. */

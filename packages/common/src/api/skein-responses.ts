@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
+import { siteResultSchema } from "../model/site.ts";
 import { releaseFailureSchema } from "../model/stack.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
@@ -193,6 +194,8 @@ export type StackSummary = Decoded<typeof stackSummarySchema>;
 export const stackResponseSchema = v.looseObject({
   /** The last revision is being deployed, and a failure would undo it. */
   MayReturn: v.exactOptional(v.boolean()),
+  /** The cluster still judges the last deployment, or its automatic rollback. */
+  Supervised: v.exactOptional(v.boolean()),
   Revisions: v.array(
     v.looseObject({
       Number: v.number(),
@@ -206,6 +209,8 @@ export const stackResponseSchema = v.looseObject({
       /** Absent for a revision of an earlier release. */
       Outcome: v.exactOptional(v.string()),
       Failure: v.exactOptional(releaseFailureSchema),
+      /** What the stack's ports and domains answered in the end. Absent if they were not watched. */
+      Site: v.exactOptional(siteResultSchema),
       /** The services whose image or bundle was evicted, so that a rollback is refused. */
       ImagesGone: v.exactOptional(v.array(v.string())),
     }),

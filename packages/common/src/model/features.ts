@@ -131,6 +131,9 @@ export const FEATURES = {
   releasedStandbys: 16,
   /** A service's `prefetched`, and `diskReserve` in a node's description. */
   prefetch: 16,
+
+  /** Deployments are judged by their site, and supervised through an automatic rollback. */
+  siteEvidence: 17,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

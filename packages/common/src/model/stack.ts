@@ -6,6 +6,7 @@ import * as v from "valibot";
 import type { StackId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, text } from "../schema.ts";
 import { serviceSpecSchema } from "./service.ts";
+import { siteBaselineSchema, siteReportSchema, siteResultSchema } from "./site.ts";
 
 /** Docker's CLI and ours put this label on the objects of a stack. */
 export const STACK_LABEL = "com.docker.stack.namespace";
@@ -26,47 +27,95 @@ export const stackFileSchema = v.object({
 });
 export type StackFileRow = Decoded<typeof stackFileSchema>;
 
+const mark = v.exactOptional(v.literal(true));
+
+/** What the automatic rollback did with one change. The marks exist since command version 17. */
+const undoRowSchema = v.object({
+  service: shortText,
+  /** `returned`: it went back. `ran`: a job went back, but not what it did. */
+  action: v.picklist(["returned", "removed", "ran", "stayed"]),
+  /** Why it stayed. */
+  reason: v.exactOptional(shortText),
+  /** Its new version is the safer one, so a rollback without `--to` leaves it too. */
+  isKept: mark,
+  /** It stayed because its new version may have changed the files of a volume. */
+  hasWritten: mark,
+  /** Its new version had served requests, or it is a job that had started. */
+  hasServed: mark,
+  /** It runs once per deployment, as a migration does. */
+  isJob: mark,
+});
+export type UndoRow = Decoded<typeof undoRowSchema>;
+
 export const releaseFailureSchema = v.object({
   service: shortText,
   reason: shortText,
   taskId: v.exactOptional(shortText),
-  /** What the automatic return did with each change. Absent if the release had no return. */
-  undo: v.exactOptional(
-    v.array(
-      v.object({
-        service: shortText,
-        /** `ran`: a job went back, but not what it did. */
-        action: v.picklist(["returned", "removed", "ran", "stayed"]),
-        reason: v.exactOptional(shortText),
-      }),
-    ),
-  ),
+  /** Absent if the deployment had no automatic rollback. */
+  undo: v.exactOptional(v.array(undoRowSchema)),
+  /**
+   * Since command version 17. `trial`: `monitor: 0s` would have deployed it. `site`: so would it,
+   * and no task failed, but most requests did. `service` is then only the likeliest cause.
+   */
+  cause: v.exactOptional(v.picklist(["trial", "site"])),
+  /** The site did worse after the automatic rollback, so that was undone. */
+  wentForward: mark,
 });
-export type ReleaseFailure = Decoded<typeof releaseFailureSchema>;
+export type DeploymentFailure = Decoded<typeof releaseFailureSchema>;
 
-/** What a release does to one service. */
+/** What a deployment does to one service. */
 export const releaseChangeSchema = v.object({
   name: shortText,
-  /** A failure of this service returns the stack. */
+  /** A failure of this service starts an automatic rollback. */
   returns: flag,
-  /** Absent if the release removes the service. */
+  /** Absent if the deployment removes the service. */
   spec: v.exactOptional(serviceSpecSchema),
-  /** Absent if the release adds the service. */
+  /** Absent if the deployment adds the service. */
   before: v.exactOptional(serviceSpecSchema),
   /** Raft index of the deployment that replaced `before`. */
   index: count,
   /** That was an earlier deployment, which did not succeed. */
   isInherited: flag,
+  /** Its tasks kept ending before the deployment too. Since command version 17. */
+  wasFailing: mark,
 });
-export type ReleaseChange = Decoded<typeof releaseChangeSchema>;
+export type DeploymentChange = Decoded<typeof releaseChangeSchema>;
+
+/** What the leader has found out about a running deployment. Since command version 17. */
+export const observationsSchema = v.object({
+  site: v.exactOptional(siteReportSchema),
+  /** When a failure was seen whose handling needs more evidence, on the store's clock. */
+  failedAt: v.exactOptional(count),
+  /** Since that failure: whether each service's new version has left its volumes as they were. */
+  volumes: v.exactOptional(v.array(v.object({ service: shortText, isUntouched: flag }))),
+});
+export type Observations = Decoded<typeof observationsSchema>;
+
+/** An automatic rollback that is still supervised. Since command version 17. */
+export const automaticRollbackSchema = v.object({
+  /** The number of the revision that failed. */
+  revision: count,
+  /** Raft index and store time of its last step. */
+  index: count,
+  at: count,
+  /** The services that finish their update, and may still fail. */
+  finishing: v.array(shortText),
+  hasSiteFailed: flag,
+});
 
 const stackReleaseSchema = v.object({
   /** Raft index and store time of the deployment. */
   index: count,
   startedAt: count,
   changes: v.array(releaseChangeSchema),
+  /** Absent if the site is not watched. Since command version 17. */
+  baseline: v.exactOptional(siteBaselineSchema),
+  observed: v.exactOptional(observationsSchema),
+  rollback: v.exactOptional(automaticRollbackSchema),
+  /** The row's version before the reports that have been its only writes since. */
+  reportedAfter: v.exactOptional(count),
 });
-export type StackRelease = Decoded<typeof stackReleaseSchema>;
+export type Deployment = Decoded<typeof stackReleaseSchema>;
 
 export const stackRevisionSchema = v.object({
   /** From 1, one higher at each deployment that changed something. */
@@ -80,11 +129,13 @@ export const stackRevisionSchema = v.object({
   files: v.array(stackFileSchema),
   /** The next revision came while changes of this one were still held or could be undone. */
   abandoned: v.exactOptional(v.literal(true)),
-  /** Since command version 16. `returned` marks the revision that an automatic return adds. */
+  /** Since command version 16. `returned` marks the revision that an automatic rollback adds. */
   outcome: v.exactOptional(
     v.picklist(["deploying", "succeeded", "failed", "superseded", "returned"]),
   ),
   failure: v.exactOptional(releaseFailureSchema),
+  /** Since command version 17. Absent if the site was not watched. */
+  site: v.exactOptional(siteResultSchema),
 });
 export type StackRevision = Decoded<typeof stackRevisionSchema>;
 
@@ -105,23 +156,30 @@ export function isGoodRevision({ abandoned, outcome }: StackRevision): boolean {
   return abandoned !== true && outcome !== "failed" && outcome !== "deploying";
 }
 
-/** The revision that a rollback or an automatic return goes to. */
+/** The revision that a rollback or an automatic rollback goes to. */
 export function findRollbackTarget(revisions: readonly StackRevision[]): StackRevision | undefined {
   return revisions.slice(0, -1).findLast(isGoodRevision);
 }
 
-/** True while the stack's release runs, if a failure would return it. */
-export function mayReturn({ revisions, release }: Stack): boolean {
+/** True while the stack's deployment runs, if a failure would roll it back. */
+export function mayRollBack({ revisions, release }: Stack): boolean {
   const isRunning = revisions.at(-1)?.outcome === "deploying";
   return isRunning && release?.changes.some(({ returns }) => returns) === true;
 }
 
+/** True until the cluster has judged the last deployment and any automatic rollback of it. */
+export function isSupervised({ revisions, release }: Stack): boolean {
+  return revisions.at(-1)?.outcome === "deploying" || release?.rollback !== undefined;
+}
+
 /** Why the last deployment failed, if it did. */
-export function findLastFailure(revisions: readonly StackRevision[]): ReleaseFailure | undefined {
+export function findLastFailure(
+  revisions: readonly StackRevision[],
+): DeploymentFailure | undefined {
   return revisions.findLast(({ outcome }) => outcome !== "returned")?.failure;
 }
 
-/** Why the return of the last deployment left a service as it was, if it did. */
+/** Why the automatic rollback of the last deployment left a service as it was, if it did. */
 export function findStayReason(
   revisions: readonly StackRevision[],
   name: string,

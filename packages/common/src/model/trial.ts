@@ -1,17 +1,17 @@
-/** The trial of a service's new version (docs/guides/updates.md). Needs command version 16. */
+/** The trial of a service's new version (docs/guides/trials.md). Needs command version 16. */
 import * as v from "valibot";
 import { count, type Decoded } from "../schema.ts";
 
-const tallySchema = v.object({ requests: count, failures: count });
-export type RequestTally = Decoded<typeof tallySchema>;
+export const requestTallySchema = v.object({ requests: count, failures: count });
+export type RequestTally = Decoded<typeof requestTallySchema>;
 
 export const trialEvidenceSchema = v.object({
   /** The requests to the new tasks while old tasks served too. */
-  new: tallySchema,
+  new: requestTallySchema,
   /** The requests to the old tasks in the same seconds. */
-  old: tallySchema,
+  old: requestTallySchema,
   /** The requests to the new tasks while no old task served. They are only reported. */
-  alone: tallySchema,
+  alone: requestTallySchema,
 });
 export type TrialEvidence = Decoded<typeof trialEvidenceSchema>;
 

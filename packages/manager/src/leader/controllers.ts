@@ -7,6 +7,7 @@
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
+import { superviseReleases } from "./deployments/controller.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";
@@ -23,7 +24,6 @@ import { retireReplacedTasks } from "./orchestrator/retire.ts";
 import { finishRootRotation } from "./orchestrator/rotate-root.ts";
 import { replaceRestoredNodes } from "./orchestrator/successors.ts";
 import { superviseUpdates } from "./orchestrator/update.ts";
-import { superviseReleases } from "./releases/controller.ts";
 import { scheduleTasks } from "./scheduler/schedule.ts";
 import { claimVolumes } from "./volumes/claim-volumes.ts";
 import { reconcileVolumeSets } from "./volumes/sets/controller.ts";

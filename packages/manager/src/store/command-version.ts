@@ -11,7 +11,7 @@ import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
-export const COMMAND_VERSION = 16;
+export const COMMAND_VERSION = 17;
 /** The version that every binary supports. */
 export const COMMAND_VERSION_FIRST = 1;
 

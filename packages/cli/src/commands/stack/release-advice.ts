@@ -1,13 +1,13 @@
 /** What to tell a user whose deployment failed: what became of the stack, and what to do next. */
 import type { ApiService } from "@skein/common/api/objects";
-import type { ReleaseFailure } from "@skein/common/model/stack";
+import type { DeploymentFailure } from "@skein/common/model/stack";
 import { compareNames } from "../../output/order.ts";
 import { getServiceName } from "../shared/requests.ts";
 
 export function describeReturn(
   stack: string,
   target: number | undefined,
-  { undo = [] }: ReleaseFailure,
+  { undo = [] }: DeploymentFailure,
 ): readonly string[] {
   const texts = {
     returned: `is back at revision ${target}`,

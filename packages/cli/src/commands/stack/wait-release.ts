@@ -1,7 +1,7 @@
 /** Waits for a stack's release, and for its return if it fails. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
-import { type ReleaseFailure, STACK_LABEL } from "@skein/common/model/stack";
+import { type DeploymentFailure, STACK_LABEL } from "@skein/common/model/stack";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { adviseOnReadOnlyPaths, type PathPlan } from "../../stack/project-paths/plan.ts";
@@ -75,7 +75,7 @@ async function fetchRevisions(
 
 async function failAfterReturn(
   wait: ReleaseWait,
-  failure: ReleaseFailure,
+  failure: DeploymentFailure,
   target: number | undefined,
   seen: ConvergeError | undefined,
 ): Promise<never> {

@@ -13,7 +13,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
-import { listEndedProtections } from "../../leader/releases/protections.ts";
+import { listEndedProtections } from "../../leader/deployments/protections.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";

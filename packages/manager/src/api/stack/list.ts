@@ -2,7 +2,7 @@
 
 import type { StackResponse, StackSummary } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import { mayReturn, STACK_LABEL, type Stack } from "@skein/common/model/stack";
+import { isSupervised, mayRollBack, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
 import { listServicesWithoutImage } from "../history/gone-sources.ts";
 import { belongsToStack } from "./types.ts";
@@ -41,9 +41,10 @@ export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
     Version: { Index: stack.version },
     CreatedAt: formatWallTime(stack.createdAt),
     UpdatedAt: formatWallTime(stack.updatedAt),
-    ...(mayReturn(stack) && { MayReturn: true }),
+    ...(mayRollBack(stack) && { MayReturn: true }),
+    ...(isSupervised(stack) && { Supervised: true }),
     Revisions: stack.revisions.map(
-      ({ number, at, note, compose, files, abandoned, outcome, failure }) => ({
+      ({ number, at, note, compose, files, abandoned, outcome, failure, site }) => ({
         Number: number,
         At: formatWallTime(at),
         Note: note,
@@ -53,6 +54,7 @@ export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
         ...(abandoned && { Abandoned: true }),
         ...(outcome && { Outcome: outcome }),
         ...(failure && { Failure: failure }),
+        ...(site && { Site: site }),
         ...describeGone(compose),
       }),
     ),

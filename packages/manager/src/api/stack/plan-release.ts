@@ -11,6 +11,8 @@ import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
+import { sharesPortOrVolume } from "../../leader/deployments/changes.ts";
+import { buildHoldStep } from "../../leader/deployments/plan-return.ts";
 import {
   COMPLETED_CONDITION,
   listReleaseConditions,
@@ -19,8 +21,6 @@ import {
 } from "../../leader/orchestrator/dependencies.ts";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
 import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts";
-import { sharesPortOrVolume } from "../../leader/releases/changes.ts";
-import { buildHoldStep } from "../../leader/releases/plan-return.ts";
 import { explainDependencyWait } from "../../leader/scheduler/dependencies.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
@@ -84,7 +84,7 @@ export class ReleasePlanner {
   }
 
   /** The old version may need a service that the file no longer has, so its removal waits too. */
-  planRemoval(service: Service, mayReturn: boolean): readonly StackStep[] {
+  planRemoval(service: Service, mayRollBack: boolean): readonly StackStep[] {
     const waits = [...this.#wanted.values()]
       .filter((wanted) => this.#isSupported && isChanged(wanted))
       .flatMap(({ command }) => this.#findWait(command.spec)?.split(",") ?? []);
@@ -96,7 +96,7 @@ export class ReleasePlanner {
       );
     const isWaiting =
       waits.length > 0 ||
-      (mayReturn && this.#staysForReturn(service)) ||
+      (mayRollBack && this.#staysForReturn(service)) ||
       this.#findJobWait(service, true) !== undefined;
     if (!isWaiting || isReplaced) return [{ kind: "remove-service", serviceId: service.id }];
     return this.#hold(service, { dependsOn: [...new Set(waits)].sort().join(",") });

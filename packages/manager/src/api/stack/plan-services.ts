@@ -98,10 +98,10 @@ export function planStackServices(
   });
   const release = new ReleasePlanner(context.view, request, wanted);
   const writes = wanted.map((row) => ({ ...row, steps: release.planWrite(row) }));
-  const mayReturn = listReturningServices(context.view, request, services).length > 0;
+  const mayRollBack = listReturningServices(context.view, request, services).length > 0;
   const removals = obsolete.map((found) => ({
     found,
-    steps: release.planRemoval(found, mayReturn),
+    steps: release.planRemoval(found, mayRollBack),
   }));
   // Removals go first, so that a port can move from a removed service to another.
   const all = [...removals, ...writes];
@@ -127,7 +127,7 @@ export function planStackServices(
     ],
     newPorts: wanted.flatMap(({ newPorts }) => newPorts),
     unchanged: all.flatMap(({ found, steps }) =>
-      mayReturn || steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
+      mayRollBack || steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
     ),
   });
 }

@@ -2,7 +2,7 @@
 import { must } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
 import { expect } from "chai";
-import { superviseReleases } from "../../leader/releases/controller.ts";
+import { superviseReleases } from "../../leader/deployments/controller.ts";
 import { RELEASE_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";

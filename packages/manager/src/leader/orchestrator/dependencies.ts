@@ -11,7 +11,7 @@
  */
 
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
-import { mayReturn, STACK_LABEL } from "@skein/common/model/stack";
+import { mayRollBack, STACK_LABEL } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -69,7 +69,7 @@ export function releaseHeldChanges({ view, now }: ControllerContext): Controller
 /** The old version may need a service that the file lacks, for as long as it can come back. */
 function isKeptForReturn(view: ClusterView, { spec, job }: Service): boolean {
   const stack = view.stacks.list().find(({ name }) => name === spec.labels[STACK_LABEL]);
-  return job === undefined && stack !== undefined && mayReturn(stack);
+  return job === undefined && stack !== undefined && mayRollBack(stack);
 }
 
 export function listUnmetDependencies(

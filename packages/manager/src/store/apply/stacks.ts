@@ -4,7 +4,7 @@ import { FEATURES } from "@skein/common/model/features";
 import {
   findRollbackTarget,
   findStayReason,
-  mayReturn,
+  mayRollBack,
   type Stack,
   type StackRevision,
 } from "@skein/common/model/stack";
@@ -120,7 +120,7 @@ function releaseBundles(draft: StoreDraft, before: Stack): void {
 export function supersedeLastRevision(view: ClusterView, stack: Stack): readonly StackRevision[] {
   const last = stack.revisions.at(-1);
   if (last === undefined || last.outcome === "succeeded") return stack.revisions;
-  const isAbandoned = hasHeldChanges(view, stack.name) || mayReturn(stack);
+  const isAbandoned = hasHeldChanges(view, stack.name) || mayRollBack(stack);
   return stack.revisions.with(-1, {
     ...last,
     ...(isAbandoned && { abandoned: true }),

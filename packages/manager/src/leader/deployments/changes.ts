@@ -5,7 +5,7 @@ import { formatGoJson } from "@skein/common/api/go-json";
 import { isWritableBind } from "@skein/common/model/mount";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
-import { type ReleaseChange, STACK_LABEL, type Stack } from "@skein/common/model/stack";
+import { type DeploymentChange, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isRollback } from "../orchestrator/update-config.ts";
@@ -13,7 +13,7 @@ import { isRollback } from "../orchestrator/update-config.ts";
 export function findChangedService(
   view: ClusterView,
   stack: Stack,
-  { name }: ReleaseChange,
+  { name }: DeploymentChange,
 ): Service | undefined {
   const service = view.serviceByName(name);
   return service?.spec.labels[STACK_LABEL] === stack.name ? service : undefined;
@@ -27,13 +27,16 @@ export function isSameVersion(a: ServiceSpec | undefined, b: ServiceSpec): boole
 }
 
 /** True if a user has replaced the spec of the release that began at `index`. */
-export function isEditedByHand(service: Service, change: ReleaseChange, index: number): boolean {
+export function isEditedByHand(service: Service, change: DeploymentChange, index: number): boolean {
   const isAutomatic = isRollback(service) && service.updateStatus?.failedTask !== undefined;
   return service.specIndex > index && !isAutomatic && !isSameVersion(change.spec, service.spec);
 }
 
 /** The spec that the service would have without the change. Undefined if the change added it. */
-export function findSpecBefore(service: Service, change: ReleaseChange): ServiceSpec | undefined {
+export function findSpecBefore(
+  service: Service,
+  change: DeploymentChange,
+): ServiceSpec | undefined {
   const { spec: current, history = [] } = service;
 
   // While the change was held, a user may have updated the spec that it then replaced.

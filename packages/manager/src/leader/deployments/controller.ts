@@ -9,7 +9,7 @@
  */
 import type { SpecRollout } from "@skein/common/api/rollout";
 import type { Service } from "@skein/common/model/service";
-import type { ReleaseChange, Stack, StackRelease } from "@skein/common/model/stack";
+import type { Deployment, DeploymentChange, Stack } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { storeTime } from "@skein/common/time";
 import { RELEASE_BLOCKED_MS_MAX } from "../../limits.ts";
@@ -25,7 +25,7 @@ import { planReturn } from "./plan-return.ts";
 const MISCONFIGURED_MS_MAX = 10_000;
 
 interface Progress {
-  readonly change: ReleaseChange;
+  readonly change: DeploymentChange;
   readonly service: Service;
   readonly rollout: SpecRollout;
   /** Its failure would return the stack. */
@@ -82,7 +82,7 @@ function superviseRelease(context: ControllerContext, stack: Stack): ControllerD
 function readProgress(
   { view, now }: ControllerContext,
   stack: Stack,
-  change: ReleaseChange,
+  change: DeploymentChange,
 ): Progress | undefined {
   const service = findChangedService(view, stack, change);
   if (service === undefined || change.spec === undefined) return undefined;
@@ -103,7 +103,7 @@ function readProgress(
 /** The store time from which the service fails its release, unless something changes (L1). */
 function getDeadline(
   { view }: ControllerContext,
-  { startedAt }: StackRelease,
+  { startedAt }: Deployment,
   { rollout, service }: Progress,
   all: readonly Progress[],
 ): number {

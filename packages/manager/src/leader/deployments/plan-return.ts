@@ -8,7 +8,7 @@
 import { serviceId, taskId } from "@skein/common/ids";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
-import type { ReleaseChange, ReleaseFailure, Stack } from "@skein/common/model/stack";
+import type { DeploymentChange, DeploymentFailure, Stack } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
@@ -28,11 +28,11 @@ type Step = End["steps"][number];
 
 interface ReturnContext extends ControllerContext {
   readonly stack: Stack;
-  readonly failure: ReleaseFailure;
+  readonly failure: DeploymentFailure;
 }
 
 interface Undo {
-  readonly action: NonNullable<ReleaseFailure["undo"]>[number]["action"];
+  readonly action: NonNullable<DeploymentFailure["undo"]>[number]["action"];
   readonly reason?: string;
   readonly steps: readonly Step[];
 }
@@ -40,7 +40,7 @@ interface Undo {
 export function planReturn(
   controller: ControllerContext,
   stack: Stack,
-  failure: ReleaseFailure,
+  failure: DeploymentFailure,
 ): Pick<End, "failure" | "steps"> {
   const context = { ...controller, stack, failure };
   // In reverse order, a port that moved between services is free when it moves back.
@@ -63,7 +63,7 @@ export function buildHoldStep({ id, version }: Service): CommandOf<"hold-service
   return { kind: "hold-service", serviceId: id, version };
 }
 
-function undoWrite(context: ReturnContext, change: ReleaseChange, service: Service): Undo {
+function undoWrite(context: ReturnContext, change: DeploymentChange, service: Service): Undo {
   const { view, stack, failure } = context;
   const before = findSpecBefore(service, change);
 
@@ -100,7 +100,7 @@ function undoWrite(context: ReturnContext, change: ReleaseChange, service: Servi
 /** A service that the release added is compared with the one that it replaced, if any. */
 function findObstacle(
   { view, stack }: ReturnContext,
-  change: ReleaseChange,
+  change: DeploymentChange,
   service: Service,
 ): string | undefined {
   if (!change.returns && service.updateStatus?.state === "paused") {
@@ -116,19 +116,19 @@ function findObstacle(
 }
 
 /** A new version that stays may need the services that came with it. */
-function findDependent(context: ReturnContext, change: ReleaseChange): string | undefined {
+function findDependent(context: ReturnContext, change: DeploymentChange): string | undefined {
   const { stack, failure } = context;
   if (change.before !== undefined || change.name === failure.service) return undefined;
   const kept = stack.release?.changes.find((other) => other.before && isStaying(context, other));
   return kept && `the new version of ${kept.name} may need it`;
 }
 
-function isStaying(context: ReturnContext, change: ReleaseChange): boolean {
+function isStaying(context: ReturnContext, change: DeploymentChange): boolean {
   const service = findChangedService(context.view, context.stack, change);
   return service !== undefined && undoWrite(context, change, service).action === "stayed";
 }
 
-function undoRemoval(context: ReturnContext, change: ReleaseChange): Undo {
+function undoRemoval(context: ReturnContext, change: DeploymentChange): Undo {
   const { view, stack, newId } = context;
   const { before } = change;
   if (before === undefined) return { action: "removed", steps: [] };
@@ -146,7 +146,7 @@ function undoRemoval(context: ReturnContext, change: ReleaseChange): Undo {
   return { action: "returned", steps: [runsOnce(before) ? { ...step, run: false } : step] };
 }
 
-function isReplacedBy({ spec, before }: ReleaseChange, next: ReleaseChange): boolean {
+function isReplacedBy({ spec, before }: DeploymentChange, next: DeploymentChange): boolean {
   return Boolean(!spec && before && next.spec && sharesPortOrVolume(before, next.spec));
 }
 
@@ -160,7 +160,7 @@ function stay(reason: string, steps: readonly Step[] = []): Undo {
 
 function planPause(
   { id, specIndex, updateStatus }: Service,
-  failure: ReleaseFailure,
+  failure: DeploymentFailure,
 ): readonly Step[] {
   if (updateStatus?.state !== "updating") return [];
   const message = `update paused because ${failure.service} failed`;

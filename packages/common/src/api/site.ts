@@ -1,0 +1,36 @@
+/** What the leader asks the workers while it supervises a deployment (model/site.ts). */
+import * as v from "valibot";
+import { requestTallySchema } from "../model/trial.ts";
+import { count, type Decoded, shortText } from "../schema.ts";
+
+/** One node's requests at one port or domain. A row shows that HTTP is spoken there. */
+export const entryCountsSchema = v.object({
+  service: shortText,
+  /** The published port. */
+  port: count,
+  /** The domain or host rule that matched, as the service states it. Never a client's own text. */
+  host: v.exactOptional(shortText),
+  /** These two grow while the worker runs. A request that finds no task has failed. */
+  answered: count,
+  failed: count,
+  /** Requests that have waited long for a response, and still wait. */
+  stalled: count,
+  /** The last five minutes. */
+  minutes: requestTallySchema,
+  /** The last ten to twenty seconds. */
+  seconds: requestTallySchema,
+});
+export type EntryCounts = Decoded<typeof entryCountsSchema>;
+
+/** A `GET /` that a node sends to one of its tasks, as its ingress would forward it. */
+export const siteProbeSchema = v.object({
+  taskId: shortText,
+  /** The published port. It is 443 for a domain. */
+  port: count,
+  /** Absent if the service answers every host name at that port. */
+  host: v.exactOptional(shortText),
+});
+export type SiteProbe = Decoded<typeof siteProbeSchema>;
+
+/** `unknown` is no evidence: a 4xx status, a task that has ended, or a node that does not answer. */
+export type ProbeOutcome = "answered" | "failed" | "unknown";
