@@ -53,10 +53,10 @@ import { CertificateIssuer } from "./acme/shell/issuer.ts";
 import { RaftObserver } from "./api/live/raft-watch.ts";
 import { AlertNotifier } from "./api/shell/alerts/notifier.ts";
 import type { ApiBackend } from "./api/shell/backend.ts";
+import { pollDeployments } from "./api/shell/deployment-poller.ts";
 import { createApiBackend } from "./api/shell/manager-backend.ts";
 import { prefetchUpdates } from "./api/shell/prefetcher.ts";
 import { type ApiServer, serveApi } from "./api/shell/server.ts";
-import { pollTrials } from "./api/shell/trial-poller.ts";
 import { OffsiteLoader } from "./backups/shell/offsite-loader.ts";
 import { ScheduledBackups } from "./backups/shell/scheduled-backups.ts";
 import { openBundleStore } from "./bundles/bundle-store.ts";
@@ -148,7 +148,7 @@ async function main(): Promise<void> {
     audit: backend.audit,
   });
   await startManager(manager);
-  pollTrials(backend);
+  pollDeployments(backend);
   prefetchUpdates(backend);
   new ScheduledBackups(backend, stateDir).start();
   manager.store.onChange((changes) => offsite?.changed(changes));

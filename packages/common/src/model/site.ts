@@ -6,20 +6,24 @@ import * as v from "valibot";
 import { count, type Decoded, flag, shortText } from "../schema.ts";
 import { requestTallySchema } from "./trial.ts";
 
-/** The site in the minutes before a deployment. */
+/** A published port or a domain that is known to speak HTTP, in the minutes before a deployment. */
+const siteEntrySchema = v.object({
+  port: count,
+  host: v.exactOptional(shortText),
+  before: requestTallySchema,
+  /** Most requests succeeded, also in the last seconds. Only then can it fail a deployment. */
+  wasUp: flag,
+  /** `GET /` succeeded, so probes count as evidence. */
+  isProbed: flag,
+  /** Requests waited long, so that is no sign of a fault here. */
+  hasLongPolls: flag,
+});
+export type SiteEntry = Decoded<typeof siteEntrySchema>;
+
 export const siteBaselineSchema = v.object({
-  /** How long a new task may need to warm up. With 0, the site fails no deployment. */
+  /** How long a new task may need to warm up. With 0, the site decides nothing. */
   trialMs: count,
-  /** The ports and domains that are known to speak HTTP. */
-  entries: v.array(
-    v.object({
-      /** "port 8080", "shop.example" */
-      name: shortText,
-      before: requestTallySchema,
-      /** `GET /` succeeded here, so probes count as evidence. */
-      isProbed: flag,
-    }),
-  ),
+  entries: v.array(siteEntrySchema),
 });
 export type SiteBaseline = Decoded<typeof siteBaselineSchema>;
 
@@ -29,9 +33,9 @@ export const siteReportSchema = v.object({
   stamp: count,
   /** When those versions were first seen, on the store's replicated clock. */
   since: count,
+  /** In the order of the baseline's entries. */
   entries: v.array(
     v.object({
-      name: shortText,
       recent: requestTallySchema,
       /** Further requests would not change the picture. */
       isEnough: flag,

@@ -84,8 +84,8 @@ export type DeploymentChange = Decoded<typeof releaseChangeSchema>;
 /** What the leader has found out about a running deployment. Since command version 17. */
 export const observationsSchema = v.object({
   site: v.exactOptional(siteReportSchema),
-  /** When a failure was seen whose handling needs more evidence, on the store's clock. */
-  failedAt: v.exactOptional(count),
+  /** A failure whose automatic rollback waits for evidence, since `at` on the store's clock. */
+  pending: v.exactOptional(v.object({ failure: releaseFailureSchema, at: count })),
   /** Since that failure: whether each service's new version has left its volumes as they were. */
   volumes: v.exactOptional(v.array(v.object({ service: shortText, isUntouched: flag }))),
 });
@@ -100,8 +100,10 @@ export const automaticRollbackSchema = v.object({
   at: count,
   /** The services that finish their update, and may still fail. */
   finishing: v.array(shortText),
+  /** The site failed on the new version. */
   hasSiteFailed: flag,
 });
+export type AutomaticRollback = Decoded<typeof automaticRollbackSchema>;
 
 const stackReleaseSchema = v.object({
   /** Raft index and store time of the deployment. */
@@ -185,4 +187,15 @@ export function findStayReason(
   name: string,
 ): string | undefined {
   return findLastFailure(revisions)?.undo?.find(({ service }) => service === name)?.reason;
+}
+
+/** The changes that are still in force: after an automatic rollback, those that stayed. */
+export function listOpenChanges({ revisions, release }: Stack): readonly DeploymentChange[] {
+  const { changes = [], rollback } = release ?? {};
+  return rollback ? changes.filter(({ name }) => findStayReason(revisions, name)) : changes;
+}
+
+/** The Raft index of the deployment's last step, to which reports about it refer. */
+export function getStepIndex({ index, rollback }: Deployment): number {
+  return rollback?.index ?? index;
 }

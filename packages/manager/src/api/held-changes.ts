@@ -10,7 +10,7 @@ import { listBlockingJobTasks } from "../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { ServiceWrite } from "./services.ts";
-import { isReleaseJob } from "./stack/plan-release.ts";
+import { isReleaseJob } from "./stack/plan-order.ts";
 
 export interface HeldChangeStatus {
   /** "update is held: waiting for shop_migrate, which failed" */

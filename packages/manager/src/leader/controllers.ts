@@ -7,7 +7,7 @@
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
-import { superviseReleases } from "./deployments/controller.ts";
+import { superviseDeployments } from "./deployments/controller.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";
@@ -36,7 +36,7 @@ export interface Controller {
 export const controllers: readonly Controller[] = [
   { name: "volumes", decide: claimVolumes },
   { name: "volume-sets", decide: reconcileVolumeSets },
-  { name: "stacks", decide: superviseReleases },
+  { name: "stacks", decide: superviseDeployments },
   { name: "release", decide: releaseHeldChanges },
   { name: "replicated", decide: reconcileReplicated },
   { name: "global", decide: reconcileGlobal },

@@ -27,6 +27,7 @@ const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
   "reinstate-tasks": "fallbacks",
   "set-attachments": "attachments",
   "report-backup": "backups",
+  "report-deployment": "siteEvidence",
   "report-offsite": "volumeSets",
   "report-prefetch": "prefetch",
   "report-trial": "trials",
@@ -78,6 +79,15 @@ export function listWrittenSpecs(command: Command): readonly ServiceSpec[] {
   return isServiceWrite(command) ? [command.spec] : [];
 }
 
+/** The marks of a failure's rows come only with `rollback`. */
+function usesSiteEvidence(command: Command): boolean {
+  if (command.kind === "end-release") {
+    return (command.rollback ?? command.site ?? command.failure?.cause) !== undefined;
+  }
+  if (command.kind !== "write-stack") return false;
+  return "baseline" in command || command.changes?.some((row) => row.wasFailing) === true;
+}
+
 /** Fields added after the first version, with the feature that added each, in any order. */
 const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["ipv6", networkField(({ ipv6 }) => ipv6 === true)],
@@ -103,6 +113,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ],
   ["releaseOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
   ["releaseOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
+  ["siteEvidence", usesSiteEvidence],
   ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],
   ["eviction", (command) => command.kind === "change-images" && "isTransient" in command.change],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],

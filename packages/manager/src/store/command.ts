@@ -39,7 +39,10 @@ import {
   serviceSpecSchema,
   updateStatusSchema,
 } from "@skein/common/model/service";
+import { siteBaselineSchema, siteResultSchema } from "@skein/common/model/site";
 import {
+  automaticRollbackSchema,
+  observationsSchema,
   releaseChangeSchema,
   releaseFailureSchema,
   stackRevisionSchema,
@@ -169,7 +172,7 @@ const simpleCommandSchema = variant("kind", [
     run: v.exactOptional(flag),
     /** Puts the new tasks on trial for this long. */
     trialMs: v.exactOptional(count),
-    /** The write undoes a failed release, and counts as a rollback. */
+    /** The write undoes a failed deployment, and counts as a rollback. */
     undoes: v.exactOptional(v.pick(updateStatusSchema, ["failedTask", "reason"])),
   }),
   /** Records a trial's evidence or its end. A no-op unless the trial of `since` is still open. */
@@ -177,6 +180,13 @@ const simpleCommandSchema = variant("kind", [
     kind: v.literal("report-trial"),
     serviceId: id<ServiceId>(),
     trial: v.omit(trialSchema, ["durationMs"]),
+  }),
+  /** Adds to a deployment's observations. A no-op unless `index` is still its last step. */
+  v.object({
+    kind: v.literal("report-deployment"),
+    stackId: id<StackId>(),
+    index: count,
+    observed: observationsSchema,
   }),
   /** Adds results to `Service.prefetched`. A no-op if the spec has changed. */
   v.object({
@@ -422,28 +432,35 @@ const writeStackSchema = v.object({
   /** If absent, the stack is removed. */
   revision: v.exactOptional(v.pick(stackRevisionSchema, ["note", "compose", "files"])),
   /**
-   * Starts a release. To keep the entry small, `spec` defaults to what the steps write. Only an
+   * Starts a deployment. To keep the entry small, `spec` defaults to what the steps write. Only an
    * inherited change has `index` and `before`.
    */
   changes: v.exactOptional(
     v.array(
       v.object({
-        ...v.pick(releaseChangeSchema, ["name", "returns", "spec", "before"]).entries,
+        ...v.pick(releaseChangeSchema, ["name", "returns", "spec", "before", "wasFailing"]).entries,
         index: v.exactOptional(count),
       }),
     ),
   ),
+  baseline: v.exactOptional(siteBaselineSchema),
   /** The stack has no row. The steps act on objects that carry the stack's label. */
   isLabelOnly: v.exactOptional(v.literal(true)),
   steps: v.array(simpleCommandSchema),
 });
 
-/** Records the outcome of a stack's last revision. The steps undo a failed one. */
+/**
+ * Records the outcome of a stack's deployment. The steps undo a failed one. While an automatic
+ * rollback is supervised, a `failure` amends it, and a command without one ends the supervision.
+ */
 const endReleaseSchema = v.object({
   kind: v.literal("end-release"),
   stackId: id<StackId>(),
   version: count,
   failure: v.exactOptional(releaseFailureSchema),
+  /** The automatic rollback is supervised from here on. */
+  rollback: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing", "hasSiteFailed"])),
+  site: v.exactOptional(siteResultSchema),
   steps: v.array(simpleCommandSchema),
 });
 

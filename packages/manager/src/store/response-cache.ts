@@ -148,6 +148,7 @@ function describeRequest(command: Command): string {
     case "write-stack":
       return `${kind} ${updatedObject(command)} version ${command.version}`;
     case "end-release":
+    case "report-deployment":
       return `${kind} ${command.stackId}`;
     case "retire-volume":
       return `${kind} ${command.name} ${command.nodeId}`;

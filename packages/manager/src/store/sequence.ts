@@ -7,6 +7,7 @@
  *   E2. There is one write per row, from its state before the first step to its state after the
  *       last step.
  */
+import type { UndoRow } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type CommandDispatch, dispatchCommand } from "./apply/handlers.ts";
 import type { Command, CommandError, CommandOf } from "./command.ts";
@@ -71,7 +72,7 @@ export function applyStackSteps(
   };
 }
 
-/** A service that cannot go back, as when its port was taken, does not stop the others. */
+/** A service that cannot go back or forward, as when its port was taken, does not stop the others. */
 function withoutRejectedStep(
   command: StackCommand,
   step: Command,
@@ -82,9 +83,11 @@ function withoutRejectedStep(
   if (!isWrite || code === "version-conflict") return undefined;
 
   const reason = message.slice(0, SHORT_TEXT_MAX);
-  const undo = command.failure.undo.map((row) =>
-    row.service === step.spec.name ? ({ ...row, action: "stayed", reason } as const) : row,
-  );
+  const undo = command.failure.undo.map((row): UndoRow => {
+    if (row.service !== step.spec.name) return row;
+    if (command.failure?.wentForward) return { service: row.service, action: "returned" };
+    return { ...row, action: "stayed", reason };
+  });
   const steps = command.steps.filter((other) => other !== step);
   return { ...command, failure: { ...command.failure, undo }, steps };
 }

@@ -26,7 +26,7 @@ import { getStackFileStore } from "./file-store.ts";
 import { planStackFiles } from "./plan-files.ts";
 import { withKeptImage } from "./plan-images.ts";
 import { planStackNetworks, planUnusedNetworks } from "./plan-networks.ts";
-import { listReturningServices, planReleaseChanges } from "./plan-outcome.ts";
+import { listRollbackTriggers, planBaseline, planDeploymentChanges } from "./plan-outcome.ts";
 import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
 import { resolveSecretLabels } from "./plan-secret-labels.ts";
 import { planStackServices } from "./plan-services.ts";
@@ -64,8 +64,8 @@ export function planStackDeployment(
   if (!files.ok) return files;
   const names = { network: networks.value.names, file: files.value.names };
   const wanted = resolveSecretLabels(context.view, request.name, stack, names.file);
-  const kept = wanted.services.map((service) => withKeptImage(context.view, request, service));
-  const services = planStackServices(kept, { request, context, names });
+  const pinned = wanted.services.map((service) => withKeptImage(context.view, request, service));
+  const services = planStackServices(pinned, { request, context, names });
   if (!services.ok) return services;
   const paths = planStackPaths(request, context.view, services.value);
   if (!paths.ok) return paths;
@@ -84,19 +84,23 @@ export function planStackDeployment(
   ];
   const { newPorts } = services.value;
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
-  if (request.only !== undefined && steps.length === 0) {
-    const number = request.revision?.number;
-    warnings.push(`the stack has already returned to revision ${number}; --to goes back further`);
-  }
+  if (request.only !== undefined) warnings.push(...describeEarlierRollback(request, steps));
   const revision = {
     note: request.note,
-    compose: JSON.stringify(pinComposeImages(context.view, withoutSecrets(request.compose), kept)),
+    compose: JSON.stringify(
+      pinComposeImages(context.view, withoutSecrets(request.compose), pinned),
+    ),
     files: files.value.rows,
   };
   const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };
-  const returning = listReturningServices(context.view, request, stack.services);
-  const release = planReleaseChanges(context.view, request, services.value, returning);
-  const input = { request, context, steps, revision, release };
+  // A revision would claim that the kept services had gone back.
+  if (request.kept?.length && steps.length === 0)
+    return ok({ ...found, command: undefined, changes });
+
+  const triggers = listRollbackTriggers(context.view, request, stack.services);
+  const changed = planDeploymentChanges(context.view, request, services.value, triggers);
+  const baseline = planBaseline(context.view, request, stack.services, changed.changes);
+  const input = { request, context, steps, revision, supervision: { ...changed, ...baseline } };
   // Unused configs and secrets are removed only along with a real change. Otherwise the removal
   // would add a revision, which pushes an older revision out of the history.
   if (buildCommand(input) === undefined) return ok({ ...found, command: undefined, changes });
@@ -105,7 +109,21 @@ export function planStackDeployment(
   return ok({ ...found, command, changes: [...changes, ...pruned.changes] });
 }
 
-/** Without `to`, a rollback after an automatic return only finishes that return. */
+function describeEarlierRollback(
+  { name, revision, kept = [] }: StackRequest,
+  steps: readonly StackStep[],
+): readonly string[] {
+  if (kept.length > 0) {
+    return [
+      `the new version of ${kept.join(", ")} stays, because the old one may no longer work. ` +
+        `To go back anyway, run: skein stack rollback --to ${revision?.number} ${name}`,
+    ];
+  }
+  const back = `the stack is already back at revision ${revision?.number}; --to goes back further`;
+  return steps.length === 0 ? [back] : [];
+}
+
+/** Without `to`, a rollback after an automatic one only finishes what that was not allowed to do. */
 export function buildRollbackRequest(
   { name, revisions }: Stack,
   to?: string,
@@ -124,7 +142,9 @@ export function buildRollbackRequest(
   }
 
   const undo = to === undefined ? findLastFailure(revisions)?.undo : undefined;
-  const only = undo?.filter(({ action }) => action === "stayed").map(({ service }) => service);
+  const stayed = undo?.filter(({ action }) => action === "stayed");
+  const only = stayed?.flatMap(({ service, isKept }) => (isKept ? [] : service));
+  const kept = stayed?.flatMap(({ service, isKept }) => (isKept ? service : []));
   return ok({
     name,
     // The cast is safe: the stored text came from `JSON.stringify` of a tree.
@@ -132,7 +152,7 @@ export function buildRollbackRequest(
     contents: undefined,
     revision,
     note: `rolled back to ${revision.number}`,
-    ...(only && { only }),
+    ...(only && kept && { only, kept }),
   });
 }
 
@@ -152,7 +172,7 @@ interface CommandInput {
   readonly context: StackContext;
   readonly steps: readonly StackStep[];
   readonly revision: NonNullable<CommandOf<"write-stack">["revision"]>;
-  readonly release: Pick<CommandOf<"write-stack">, "changes">;
+  readonly supervision: Pick<CommandOf<"write-stack">, "changes" | "baseline">;
 }
 
 function buildCommand({
@@ -160,7 +180,7 @@ function buildCommand({
   context,
   steps,
   revision,
-  release,
+  supervision,
 }: CommandInput): CommandOf<"write-stack"> | undefined {
   const found = findStack(context.view, request.name);
   const last = found?.revisions.at(-1);
@@ -173,7 +193,7 @@ function buildCommand({
     version: found?.version ?? 0,
     revision,
     steps,
-    ...release,
+    ...supervision,
   };
 }
 

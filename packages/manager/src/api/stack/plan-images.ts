@@ -7,7 +7,7 @@ import { isJob } from "@skein/common/model/service-mode";
 import { listReportedMounts } from "../../backups/mount-list.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { keepEqualImage } from "../find-image.ts";
-import type { WantedService } from "./plan-release.ts";
+import type { WantedService } from "./plan-order.ts";
 import type { StackRequest } from "./types.ts";
 
 export function withKeptImage(

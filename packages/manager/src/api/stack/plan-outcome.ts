@@ -1,49 +1,92 @@
-/** What a deployment tells the leader about its release, and what follows an earlier failure. */
+/** What a deployment tells the leader that supervises it, and what follows an earlier failure. */
 
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
-import { isGoodRevision, STACK_LABEL } from "@skein/common/model/stack";
+import {
+  type DeploymentChange,
+  findLastFailure,
+  isGoodRevision,
+  listOpenChanges,
+  mayRollBack,
+  STACK_LABEL,
+  type Stack,
+} from "@skein/common/model/stack";
 import { omitUndefined } from "@skein/common/omit-undefined";
-import { findSpecBefore, isEditedByHand } from "../../leader/deployments/changes.ts";
+import { findSpecBefore, isEditedByHand, isPublished } from "../../leader/deployments/changes.ts";
+import { keptFailing } from "../../leader/deployments/outages.ts";
 import { getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
+import { listActiveServices } from "../../leader/orchestrator/slot-state.ts";
 import { supersedeLastRevision } from "../../store/apply/stacks.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { listWrittenSpecs } from "../../store/command-version.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isGuardedRelease } from "./plan-trial.ts";
-import { findStack, type StackPlanPart, type StackRequest } from "./types.ts";
+import { getSiteTrialMs, isGuardedDeployment } from "./plan-trial.ts";
+import { belongsToStack, findStack, type StackPlanPart, type StackRequest } from "./types.ts";
 
-/** The names of the services whose failure returns the stack. */
-export function listReturningServices(
+/** True if the deployment replaces a version that has worked, and is judged against it. */
+function isJudged(
   view: ClusterView,
   { name, revision, forbidsReturn }: StackRequest,
   services: readonly StackService[],
-): readonly string[] {
+): boolean {
   const hasWorked = findStack(view, name)?.revisions.some(
     (row) => isGoodRevision(row) && row.outcome !== "superseded",
   );
-  const isGuarded = services.some((service) => isGuardedRelease(view, service));
-  if (revision !== undefined || forbidsReturn || !hasWorked || !isGuarded) return [];
+  const isGuarded = services.some((service) => isGuardedDeployment(view, service));
+  return revision === undefined && !forbidsReturn && hasWorked === true && isGuarded;
+}
+
+/** The names of the services whose failure starts an automatic rollback. */
+export function listRollbackTriggers(
+  view: ClusterView,
+  request: StackRequest,
+  services: readonly StackService[],
+): readonly string[] {
+  if (!isJudged(view, request, services)) return [];
 
   const returning = services.filter(
     ({ deploy }) => (deploy.update?.["FailureAction"] ?? "rollback") === "rollback",
   );
   // Jobs have no update settings, so they follow the other services.
-  return returning.every(isComposeJob) ? [] : returning.map(({ key }) => `${name}_${key}`);
+  return returning.every(isComposeJob) ? [] : returning.map(({ key }) => `${request.name}_${key}`);
 }
 
-/** The release also takes over the changes of an earlier one that has not succeeded. */
-export function planReleaseChanges(
+/** The site is watched if the stack publishes a port, and the deployment changes a service. */
+export function planBaseline(
+  view: ClusterView,
+  request: StackRequest,
+  services: readonly StackService[],
+  changes: CommandOf<"write-stack">["changes"] = [],
+): Pick<CommandOf<"write-stack">, "baseline"> {
+  const hasSite = listActiveServices(view).some(
+    (service) => belongsToStack(request.name, service.spec.labels) && isPublished(service),
+  );
+  const isWatched = hasSite && changes.length > 0 && isJudged(view, request, services);
+  if (!isWatched || !hasFeature(view.cluster, "siteEvidence")) return {};
+
+  const changed = services.filter(({ key }) =>
+    changes.some(({ name }) => name === `${request.name}_${key}`),
+  );
+  // The site of a deployment that is still on trial is no measure for the next.
+  const stack = findStack(view, request.name);
+  const inherited = stack && mayRollBack(stack) ? stack.release?.baseline?.entries : undefined;
+  const entries = inherited ?? request.siteEntries ?? [];
+  return { baseline: { trialMs: getSiteTrialMs(changed), entries } };
+}
+
+/** The deployment also takes over the changes of an earlier one that has not succeeded. */
+export function planDeploymentChanges(
   view: ClusterView,
   request: StackRequest,
   { changes, steps }: StackPlanPart,
-  returning: readonly string[],
+  triggers: readonly string[],
 ): Pick<CommandOf<"write-stack">, "changes"> {
   if (!hasFeature(view.cluster, "releaseOutcomes")) return {};
   const stack = findStack(view, request.name);
-  const { changes: earlier = [], index = 0 } = stack?.release ?? {};
+  const earlier = stack ? listUnprovenChanges(view, stack) : [];
+  const { index = 0 } = stack?.release ?? {};
   const last = stack && supersedeLastRevision(view, stack).at(-1);
   const isLastGood = last?.outcome === "superseded" && isGoodRevision(last);
   const written = new Set(steps.flatMap(listWrittenSpecs).map(({ name }) => name));
@@ -62,15 +105,35 @@ export function planReleaseChanges(
 
     const kept = (action === "keep" && found?.held?.spec) || found?.spec;
     const spec = action === "remove" || written.has(name) ? undefined : kept;
-    const change = { name, returns: returning.includes(name), ...omitUndefined({ spec }) };
-    if (previous === undefined || isLastGood) return change;
+    const change = { name, returns: triggers.includes(name), ...omitUndefined({ spec }) };
+    const fresh = { ...change, ...markFailing(view, found) };
+    if (previous === undefined || isLastGood) return fresh;
 
     const wasOnlyHeld = found?.held !== undefined && !previous.isInherited;
-    if (wasOnlyHeld || (found && isEditedByHand(found, previous, index))) return change;
+    if (wasOnlyHeld || (found && isEditedByHand(found, previous, index))) return fresh;
     const before = found ? findSpecBefore(found, previous) : previous.before;
-    return { ...change, index: previous.index, ...omitUndefined({ before }) };
+    const { wasFailing } = previous;
+    return { ...change, index: previous.index, ...omitUndefined({ before, wasFailing }) };
   });
   return { changes: planned };
+}
+
+/** A version that an automatic rollback kept, and that works, is the one to go back to. */
+function listUnprovenChanges(view: ClusterView, stack: Stack): readonly DeploymentChange[] {
+  const { undo = [] } = findLastFailure(stack.revisions) ?? {};
+  return listOpenChanges(stack).filter(({ name }) => {
+    const service = view.serviceByName(name);
+    const isKept = undo.some((row) => row.service === name && row.isKept);
+    return !isKept || (service !== undefined && findRetry(view, service) !== undefined);
+  });
+}
+
+function markFailing(
+  view: ClusterView,
+  service: Service | undefined,
+): Pick<DeploymentChange, "wasFailing"> {
+  const isFailing = service !== undefined && keptFailing(view, service, view.time);
+  return isFailing && hasFeature(view.cluster, "siteEvidence") ? { wasFailing: true } : {};
 }
 
 /** Deploying the same file again retries a failed rollout. A task that gave up must be replaced. */

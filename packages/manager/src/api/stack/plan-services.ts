@@ -33,14 +33,14 @@ import { listChangeReasons } from "./change-reasons.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import { adviseOnMovedTag } from "./plan-images.ts";
 import type { StackNetworkPlan } from "./plan-networks.ts";
-import { findRetry, listReturningServices } from "./plan-outcome.ts";
+import { OrderPlanner, type WantedService } from "./plan-order.ts";
+import { findRetry, listRollbackTriggers } from "./plan-outcome.ts";
 import { allowPathBundles } from "./plan-paths.ts";
 import {
   type KeptProtection,
   listKeptProtections,
   readSetProtections,
 } from "./plan-protections.ts";
-import { ReleasePlanner, type WantedService } from "./plan-release.ts";
 import { planTrial } from "./plan-trial.ts";
 import {
   belongsToStack,
@@ -96,12 +96,12 @@ export function planStackServices(
       isOurs && !kept.has(service.spec.name) && request.only?.includes(service.spec.name) !== false
     );
   });
-  const release = new ReleasePlanner(context.view, request, wanted);
-  const writes = wanted.map((row) => ({ ...row, steps: release.planWrite(row) }));
-  const mayRollBack = listReturningServices(context.view, request, services).length > 0;
+  const order = new OrderPlanner(context.view, request, wanted);
+  const writes = wanted.map((row) => ({ ...row, steps: order.planWrite(row) }));
+  const mayRollBack = listRollbackTriggers(context.view, request, services).length > 0;
   const removals = obsolete.map((found) => ({
     found,
-    steps: release.planRemoval(found, mayRollBack),
+    steps: order.planRemoval(found, mayRollBack),
   }));
   // Removals go first, so that a port can move from a removed service to another.
   const all = [...removals, ...writes];
@@ -116,7 +116,7 @@ export function planStackServices(
     warnings: [
       ...wanted.flatMap(({ warnings }) => warnings),
       ...wanted.flatMap((row) => adviseOnMovedTag(context.view, row)),
-      ...release.listWarnings(),
+      ...order.listWarnings(),
       ...writes.flatMap(({ steps, orderWarnings }) => (steps.length > 0 ? orderWarnings : [])),
       ...obsolete.flatMap(warnOfRemoval),
       ...listServiceWarnings(

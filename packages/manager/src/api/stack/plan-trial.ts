@@ -9,7 +9,7 @@ import type { ClusterView } from "../../store/view.ts";
 import type { StackRequest } from "./types.ts";
 
 /** True on servers. A local cluster keeps its speed, unless the service states a `monitor`. */
-export function isGuardedRelease(view: ClusterView, service: StackService): boolean {
+export function isGuardedDeployment(view: ClusterView, service: StackService): boolean {
   if (!hasFeature(view.cluster, "trials")) return false;
   return readMonitorMs(service) !== undefined || !view.nodes.list().some(isLocalNode);
 }
@@ -21,10 +21,23 @@ export function planTrial(
   service: StackService,
 ): { readonly trialMs?: number } {
   const isRollback = revision !== undefined;
-  if (isRollback || isComposeJob(service) || !isGuardedRelease(view, service)) return {};
+  if (isRollback || isComposeJob(service) || !isGuardedDeployment(view, service)) return {};
 
   const trialMs = readMonitorMs(service) ?? TRIAL_MS_DEFAULT;
   return trialMs > 0 ? { trialMs } : {};
+}
+
+/** The site decides nothing if a changed service opts out, as it does for a maintenance page. */
+export function getSiteTrialMs(changed: readonly StackService[]): number {
+  const times = changed
+    .filter((service) => !isComposeJob(service))
+    .map((service) =>
+      service.deploy.update?.["FailureAction"] === "continue"
+        ? 0
+        : (readMonitorMs(service) ?? TRIAL_MS_DEFAULT),
+    );
+  if (times.length === 0) return TRIAL_MS_DEFAULT;
+  return times.includes(0) ? 0 : Math.max(...times);
 }
 
 function readMonitorMs({ deploy }: StackService): number | undefined {

@@ -3,6 +3,7 @@
 import type { YamlTree } from "@skein/common/compose/tree";
 import type { SecretId } from "@skein/common/ids";
 import type { Secret } from "@skein/common/model/secret";
+import type { SiteEntry } from "@skein/common/model/site";
 import { STACK_LABEL, type Stack as StackRow } from "@skein/common/model/stack";
 import type { SealedValue } from "@skein/common/model/trust";
 import type { Result } from "@skein/common/result";
@@ -38,11 +39,15 @@ export interface StackRequest {
   readonly contents: StackContents | undefined;
   /** In a rollback, the revision whose files are used. */
   readonly revision?: StackRow["revisions"][number];
-  /** In a rollback after an automatic return: the only services that may change. */
+  /** In a rollback after an automatic one: the only services that may change. */
   readonly only?: readonly string[];
+  /** There, the services that the automatic rollback left on their new version on purpose. */
+  readonly kept?: readonly string[];
   readonly note: string;
   /** The client would take the old version, once it runs again, for its own success. */
   readonly forbidsReturn?: boolean;
+  /** The stack's ports and domains, as measured just before the deployment. */
+  readonly siteEntries?: readonly SiteEntry[];
   /** Also removes the protections that were added outside the file. */
   readonly replacesLabels?: boolean;
   /** Absent if the client does not know what becomes of the paths beside a Compose file. */

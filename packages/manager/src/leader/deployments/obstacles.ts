@@ -1,4 +1,4 @@
-/** The reasons why a service must not return to its earlier spec without a user's decision. */
+/** The reasons why a service must not go back to its earlier spec without a user's decision. */
 import { configId, secretId } from "@skein/common/ids";
 import { findLabelRow } from "@skein/common/model/labels/read";
 import { splitLabelList } from "@skein/common/model/labels/values";
@@ -8,15 +8,54 @@ import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
+import { findSpecBefore, isReplacedBy, runsOnce } from "./changes.ts";
+import type { DeploymentState, ServiceProgress } from "./observe.ts";
 import { listEndedProtections } from "./protections.ts";
 
+export interface Obstacle {
+  readonly reason: string;
+  readonly hasWritten?: true;
+}
+
+/** A service that the deployment added is compared with the one that it replaced, if any. */
+export function findObstacle(state: DeploymentState, row: ServiceProgress): Obstacle | undefined {
+  const { view, stack, deployment } = state;
+  const { service, change } = row;
+  if (service.held !== undefined && !change.isInherited) return undefined;
+  if (!change.returns && service.updateStatus?.state === "paused") {
+    return { reason: "its failure_action is pause" };
+  }
+
+  const check = deployment.observed?.volumes?.find((other) => other.service === change.name);
+  const written = check?.isUntouched ? undefined : explainWrittenData(view, service, change.index);
+  if (written !== undefined) return { reason: written, hasWritten: true };
+
+  const before =
+    findSpecBefore(service, change) ??
+    deployment.changes.find((other) => isReplacedBy(other, change))?.before;
+  const reason = before && explainUnsafeSpec(view, stack, service.spec, before);
+  return reason === undefined ? undefined : { reason };
+}
+
+/** The services whose volumes would keep them from going back, and that no node has checked. */
+export function listUncheckedServices(state: DeploymentState): readonly ServiceProgress[] {
+  const { volumes = [] } = state.deployment.observed ?? {};
+  return state.services.filter(
+    (row) =>
+      row.isAdvancing &&
+      !runsOnce(row.service.spec) &&
+      !volumes.some(({ service }) => service === row.change.name) &&
+      findObstacle(state, row)?.hasWritten,
+  );
+}
+
 /** A version from after `index` may have converted its files to a format of its own. */
-export function explainWrittenData(
+function explainWrittenData(
   view: ClusterView,
-  { id, taskIndex }: Service,
+  { id, taskIndex, spec }: Service,
   index: number,
 ): string | undefined {
-  if (taskIndex < index) return undefined;
+  if (taskIndex < index || spec.update?.failureAction === "rollback") return undefined;
   const tasks = view.tasksOfService(id).filter((task) => task.taskIndex >= index);
   // The history limit may have deleted the task that ran.
   const hasCrashed =
@@ -47,7 +86,7 @@ export function explainUnsafeSpec(
   current: ServiceSpec | undefined,
   before: ServiceSpec,
 ): string | undefined {
-  // A secret that the release only dropped was not replaced, and may be what it lacks.
+  // A secret that the deployment only dropped was not replaced, and may be what it lacks.
   const [old, used] = [listSecrets(before), listSecrets(current)];
   const hasNewSecret = used.some((name) => !old.includes(name));
   const hasNewContents = (name: string): boolean => {

@@ -57,7 +57,7 @@ export function releaseHeldChanges({ view, now }: ControllerContext): Controller
   for (const service of view.services.list()) {
     const { id: serviceId, held, removed } = service;
     if (held === undefined || held.rejection !== undefined || removed === true) continue;
-    if (held.spec === undefined && isKeptForReturn(view, service)) continue;
+    if (held.spec === undefined && isKeptForRollback(view, service)) continue;
     if (listUnmetDependencies(view, held).length > 0) continue;
     const tasks = listBlockingJobTasks(view, service, { isRemoval: held.spec === undefined, now });
     if (tasks.length > 0) awaited = awaited.concat(tasks);
@@ -67,7 +67,7 @@ export function releaseHeldChanges({ view, now }: ControllerContext): Controller
 }
 
 /** The old version may need a service that the file lacks, for as long as it can come back. */
-function isKeptForReturn(view: ClusterView, { spec, job }: Service): boolean {
+function isKeptForRollback(view: ClusterView, { spec, job }: Service): boolean {
   const stack = view.stacks.list().find(({ name }) => name === spec.labels[STACK_LABEL]);
   return job === undefined && stack !== undefined && mayRollBack(stack);
 }

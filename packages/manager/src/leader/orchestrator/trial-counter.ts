@@ -24,7 +24,7 @@ export const TRIAL_POLL_MS = 500;
 /** Evidence that fails nothing is stored only this often in a trial, to show its progress. */
 const REPORTS_MAX = 20;
 
-type Counters = Partial<TaskTraffic> & Pick<TaskTraffic, "task">;
+export type Counters = Partial<TaskTraffic> & Pick<TaskTraffic, "task">;
 /** By task id. */
 type Tallies = Map<string, RequestTally>;
 

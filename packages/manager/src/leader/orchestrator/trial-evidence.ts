@@ -1,20 +1,41 @@
 /** Judges the requests of a trial, and puts them into words. */
 import type { RequestTally, TrialEvidence } from "@skein/common/model/trial";
 
-const FAILURES_MIN = 3;
+export const FAILURES_MIN = 3;
 /** On a busy site, even a difference that nobody would notice is significant. */
 const RATE_MARGIN = 0.05;
 /** The evidence is judged many times in one trial, so each test must be strict. */
 const CHANCE_MAX = 0.001;
 
-const NONE: RequestTally = { requests: 0, failures: 0 };
-export const NO_EVIDENCE: TrialEvidence = { new: NONE, old: NONE, alone: NONE };
+export const NO_REQUESTS: RequestTally = { requests: 0, failures: 0 };
+export const NO_EVIDENCE: TrialEvidence = {
+  new: NO_REQUESTS,
+  old: NO_REQUESTS,
+  alone: NO_REQUESTS,
+};
 
 /** True if the new tasks fail clearly more of their requests than the old tasks do. */
 export function isClearlyWorse({ new: next, old }: TrialEvidence = NO_EVIDENCE): boolean {
-  if (next.failures < FAILURES_MIN || old.requests === 0) return false;
-  if (next.failures / next.requests < old.failures / old.requests + RATE_MARGIN) return false;
-  return getChance(next, old) < CHANCE_MAX;
+  return failsClearlyMore(next, old);
+}
+
+/** True if the new version repairs an old one that fails most of its requests. */
+export function isRepair({ new: next, old }: TrialEvidence = NO_EVIDENCE): boolean {
+  return failsMostly(old) && next.failures === 0 && failsClearlyMore(old, next);
+}
+
+export function failsClearlyMore(tally: RequestTally, other: RequestTally): boolean {
+  if (tally.failures < FAILURES_MIN || other.requests === 0) return false;
+  if (getFailureRate(tally) < getFailureRate(other) + RATE_MARGIN) return false;
+  return getChance(tally, other) < CHANCE_MAX;
+}
+
+export function failsMostly(tally: RequestTally): boolean {
+  return getFailureRate(tally) > 0.5;
+}
+
+export function getFailureRate({ requests, failures }: RequestTally): number {
+  return failures / Math.max(requests, 1);
 }
 
 /**

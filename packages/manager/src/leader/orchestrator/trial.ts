@@ -20,7 +20,7 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { mayLackContent } from "./prefetch.ts";
 import { isServingOrBusy, isTaskWanted } from "./slot-state.ts";
-import { describeEvidence, isClearlyWorse } from "./trial-evidence.ts";
+import { describeEvidence, isClearlyWorse, isRepair } from "./trial-evidence.ts";
 import { getServingSince, hasFailed, isUnfinished, type SlotProgress } from "./update-phase.ts";
 
 export type TrialStep =
@@ -50,6 +50,9 @@ export function decideTrial(
 
   const hasRunToItsEnd = tried.every(({ state }) => state.task?.status.state === "complete");
   if (hasRunToItsEnd) return { kind: "end" };
+
+  // The broken version would keep most of the traffic for the rest of the trial.
+  if (isRepair(trial.evidence)) return { kind: "end" };
 
   // Nobody counted requests while there was no leader, so a new leader starts again.
   const start = Math.max(getTrialStart(service, trial, settledSince), leaderSince);

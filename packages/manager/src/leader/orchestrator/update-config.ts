@@ -18,7 +18,11 @@ export const UPDATE_DEFAULTS: UpdateConfig = {
 };
 
 /** Swarm's default for a rollback would stop the tasks of a start-first service first. */
-function getReturnConfig({ spec, specIndex, returnIndex }: Service): UpdateConfig | undefined {
+function getAutomaticRollbackConfig({
+  spec,
+  specIndex,
+  returnIndex,
+}: Service): UpdateConfig | undefined {
   if (returnIndex !== specIndex || spec.update === undefined) return undefined;
   return { ...UPDATE_DEFAULTS, order: spec.update.order };
 }
@@ -33,7 +37,7 @@ export function isUpdateRunning({ updateStatus }: Service): boolean {
 
 /** A service that is updated blue-green is also rolled back blue-green. */
 export function getUpdateConfig(service: Service): UpdateConfig {
-  const { update, rollback = getReturnConfig(service) } = service.spec;
+  const { update, rollback = getAutomaticRollbackConfig(service) } = service.spec;
   const config = (isRollback(service) ? rollback : update) ?? UPDATE_DEFAULTS;
   if (isBlueGreen(service.spec)) return { ...config, order: "blue-green" };
   const order =

@@ -145,8 +145,8 @@ function isMonitored(view: ClusterView, service: Service, task: Task): boolean {
   const hasNeverServed = since === undefined || isAwaitingCutover(service);
   if (hasNeverServed) return true;
 
-  const isCrashInRelease = service.trial !== undefined && task.status.state !== "complete";
-  if (isCrashInRelease) return true;
+  const isCrashInDeployment = service.trial !== undefined && task.status.state !== "complete";
+  if (isCrashInDeployment) return true;
 
   // Under blue-green, the period starts again at the cutover.
   const servedMs = task.stateSince - Math.max(since, service.traffic?.since ?? 0);

@@ -45,6 +45,7 @@ import {
   applyUpdateConfig,
   applyUpdateSecret,
 } from "./configs-secrets.ts";
+import { applyEndRelease, applyReportDeployment } from "./deployments.ts";
 import { applyHoldService, applyReleaseService } from "./held-changes.ts";
 import { applyCreateNetwork, applyPurgeNetwork, applyRemoveNetwork } from "./networks.ts";
 import {
@@ -68,7 +69,7 @@ import {
   applyUpdateService,
 } from "./services.ts";
 import { applyFillSlots, applyReinstateTasks, applyRemoveSlots } from "./slots.ts";
-import { applyEndRelease, applyWriteStack } from "./stacks.ts";
+import { applyWriteStack } from "./stacks.ts";
 import {
   applyAllocateTasks,
   applyAssignTasks,
@@ -121,6 +122,7 @@ export const COMMAND_HANDLERS: CommandHandlers = {
   "report-volumes": applyReportVolumes,
   "retire-volume": applyRetireVolume,
   "write-volume-sets": applyWriteVolumeSets,
+  "report-deployment": applyReportDeployment,
   "report-prefetch": applyReportPrefetch,
   "report-trial": applyReportTrial,
   "run-job": applyRunJob,

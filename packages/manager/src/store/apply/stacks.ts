@@ -3,7 +3,6 @@
 import { FEATURES } from "@skein/common/model/features";
 import {
   findRollbackTarget,
-  findStayReason,
   mayRollBack,
   type Stack,
   type StackRevision,
@@ -32,12 +31,12 @@ export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) =
       ...draft.newRowMeta(),
       name,
       revisions,
-      ...startRelease(draft, command),
+      ...startDeployment(draft, command),
     });
     return draft.accept(stackId);
   }
   if (found === undefined) return objectNotFound("stack", name);
-  if (found.version !== version) return versionConflict();
+  if (!isStackVersionCurrent(version, found)) return versionConflict();
   if (revision === undefined) draft.stacks.remove(stackId);
   else {
     const next: StackRevision = {
@@ -48,13 +47,13 @@ export const applyWriteStack: CommandHandler<"write-stack"> = (draft, command) =
     };
     const revisions = trimRevisions([...supersedeLastRevision(draft.view, found), next]);
     const { release: _superseded, ...stack } = found;
-    draft.stacks.put({ ...stack, revisions, ...startRelease(draft, command) });
+    draft.stacks.put({ ...stack, revisions, ...startDeployment(draft, command) });
   }
   if (draft.ctx.commandVersion >= FEATURES.mountSources) releaseBundles(draft, found);
   return draft.accept(stackId);
 };
 
-function startRelease(
+function startDeployment(
   { view, ctx }: StoreDraft,
   command: CommandOf<"write-stack">,
 ): Pick<Stack, "release"> {
@@ -64,49 +63,22 @@ function startRelease(
     const before = isInherited ? given.before : view.serviceByName(name)?.spec;
     const spec = given.spec ?? written.get(name);
     const specs = { ...(spec && { spec }), ...(before && { before }) };
-    return { name, returns, index: index ?? ctx.index, isInherited, ...specs };
+    const failing = given.wasFailing && { wasFailing: given.wasFailing };
+    return { name, returns, index: index ?? ctx.index, isInherited, ...specs, ...failing };
   });
-  return changes ? { release: { index: ctx.index, startedAt: ctx.time, changes } } : {};
+  if (changes === undefined) return {};
+
+  const watched = command.baseline && { baseline: command.baseline };
+  return { release: { index: ctx.index, startedAt: ctx.time, changes, ...watched } };
 }
 
-/** A return adds a revision, as a rollback does, so the last revision is always in effect. */
-export const applyEndRelease: CommandHandler<"end-release"> = (draft, command) => {
-  const { stackId, failure } = command;
-  const found = draft.view.stacks.get(stackId);
-  const last = found?.revisions.at(-1);
-  if (!found?.release || !last || found.version !== command.version) return versionConflict();
-
-  const { release, ...stack } = found;
-  const { failure: _earlier, ...revision } = last;
-  const ended: StackRevision = failure
-    ? { ...revision, outcome: "failed", failure }
-    : { ...revision, outcome: "succeeded" };
-  const revisions = found.revisions.with(-1, ended);
-  const target = findRollbackTarget(revisions);
-  if (!target || !failure?.undo?.some(({ action }) => action !== "stayed")) {
-    draft.stacks.put({ ...(failure ? found : stack), revisions });
-    return draft.accept(stackId);
-  }
-
-  const returned: StackRevision = {
-    ...target,
-    number: last.number + 1,
-    at: draft.ctx.wall,
-    note: `returned to ${target.number}`,
-    outcome: "returned",
-  };
-  const changes = release.changes.filter(({ name }) => findStayReason(revisions, name));
-  draft.stacks.put({
-    ...found,
-    revisions: trimRevisions([...revisions, returned]),
-    release: { ...release, changes },
-  });
-  releaseBundles(draft, found);
-  return draft.accept(stackId);
-};
+/** Reports are frequent, and change nothing that a deployment or a verdict rests on. */
+export function isStackVersionCurrent(read: number, { version, release }: Stack): boolean {
+  return read === version || (read >= (release?.reportedAfter ?? version) && read < version);
+}
 
 /** Removes the transient bundles whose last user was a revision that has just been dropped. */
-function releaseBundles(draft: StoreDraft, before: Stack): void {
+export function releaseBundles(draft: StoreDraft, before: Stack): void {
   const kept = draft.stacks.get(before.id)?.revisions ?? [];
   for (const { id, isTransient } of draft.view.bundles.list()) {
     const isNamed = ({ compose }: StackRevision): boolean => compose.includes(`bundle:${id}@`);
@@ -129,7 +101,7 @@ export function supersedeLastRevision(view: ClusterView, stack: Stack): readonly
 }
 
 /** Drops the oldest revision, unless a rollback would then find none that went live. */
-function trimRevisions(all: readonly StackRevision[]): readonly StackRevision[] {
+export function trimRevisions(all: readonly StackRevision[]): readonly StackRevision[] {
   const kept = all.slice(-STACK_REVISIONS_MAX);
   const live = findRollbackTarget(all);
   return live === undefined || kept.includes(live) ? kept : [live, ...kept.slice(1)];

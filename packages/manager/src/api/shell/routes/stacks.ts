@@ -30,6 +30,7 @@ import {
 } from "../../stack/types.ts";
 import { readImageVolumeWarnings } from "../../volumes/shell/image-warnings.ts";
 import type { ApiBackend } from "../backend.ts";
+import { measureSite } from "../deployment-poller.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { withAdmittedPorts } from "../port-admission.ts";
 import { requestFailureReply } from "../reply.ts";
@@ -109,8 +110,11 @@ async function deploy(
   const replacesLabels = orThrow(
     parseBoolParameter("replace-labels", getParameter(request, "replace-labels")),
   );
-  const stackRequest = { ...sent, replacesLabels };
-  const deployment = planStackDeployment(stackRequest, buildContext(backend));
+  const { stackRequest, deployment } = await planWithSite(
+    backend,
+    { ...sent, replacesLabels },
+    dry,
+  );
   if (!deployment.ok) return { kind: "error", error: deployment.error };
   if (!dry) orThrow(requireFilledVolumes(stackRequest.name, deployment.value.fills));
   const { command, newPorts } = deployment.value;
@@ -157,6 +161,20 @@ async function deploy(
     const written = await proposeWrite(backend, request, { command: rest.command, operation });
     return written.ok ? done() : written.error;
   });
+}
+
+/** The site is measured only if the plan needs it. That takes time, so the plan is made again. */
+async function planWithSite(
+  backend: ApiBackend,
+  sent: StackRequest,
+  dry: boolean,
+): Promise<{ readonly stackRequest: StackRequest; readonly deployment: Checked<StackDeployment> }> {
+  const first = planStackDeployment(sent, buildContext(backend));
+  const needsSite = first.ok && first.value.command?.baseline?.entries.length === 0;
+  if (dry || !needsSite) return { stackRequest: sent, deployment: first };
+
+  const stackRequest = { ...sent, siteEntries: await measureSite(backend, sent.name) };
+  return { stackRequest, deployment: planStackDeployment(stackRequest, buildContext(backend)) };
 }
 
 /**

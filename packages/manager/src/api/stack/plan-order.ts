@@ -4,7 +4,7 @@
  * would disturb a running job (running-jobs.ts).
  *
  * Invariants:
- *   K4. Returning to a revision that was live holds no update, and runs no job that others need.
+ *   K4. Going back to a revision that was live holds no update, and runs no job that others need.
  */
 
 import { hasFeature } from "@skein/common/model/features";
@@ -12,7 +12,7 @@ import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/servi
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
 import { sharesPortOrVolume } from "../../leader/deployments/changes.ts";
-import { buildHoldStep } from "../../leader/deployments/plan-return.ts";
+import { buildHoldStep } from "../../leader/deployments/plan-rollback.ts";
 import {
   COMPLETED_CONDITION,
   listReleaseConditions,
@@ -44,20 +44,22 @@ export function isReleaseJob({ name, mode }: ServiceSpec, specs: readonly Servic
     .some((row) => row.name === name && row.condition === COMPLETED_CONDITION);
 }
 
-export class ReleasePlanner {
+export class OrderPlanner {
   readonly #view: ClusterView;
   readonly #wanted: ReadonlyMap<string, WantedService>;
   readonly #specs: readonly ServiceSpec[];
   readonly #isRollback: boolean;
   readonly #isSupported: boolean;
   readonly #only: StackRequest["only"];
+  readonly #kept: readonly string[];
 
   constructor(view: ClusterView, request: StackRequest, wanted: readonly WantedService[]) {
     this.#view = view;
     this.#only = request.only;
+    this.#kept = request.kept ?? [];
     this.#wanted = new Map(wanted.map((row) => [row.command.spec.name, row]));
     this.#specs = wanted.map(({ command }) => command.spec);
-    this.#isRollback = returnsToLiveRevision(view, request);
+    this.#isRollback = goesBackToLiveRevision(view, request);
     this.#isSupported = hasFeature(view.cluster, "heldChanges");
   }
 
@@ -66,7 +68,8 @@ export class ReleasePlanner {
     const { found, command, trialMs } = wanted;
     const { spec } = command;
     const isRetried = found !== undefined && findRetry(this.#view, found) !== undefined;
-    if (this.#only?.includes(spec.name) === false && !isRetried) return [];
+    const isLeftOut = this.#only?.includes(spec.name) === false;
+    if (isLeftOut && (!isRetried || this.#kept.includes(spec.name))) return [];
 
     const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
@@ -96,14 +99,14 @@ export class ReleasePlanner {
       );
     const isWaiting =
       waits.length > 0 ||
-      (mayRollBack && this.#staysForReturn(service)) ||
+      (mayRollBack && this.#staysForRollback(service)) ||
       this.#findJobWait(service, true) !== undefined;
     if (!isWaiting || isReplaced) return [{ kind: "remove-service", serviceId: service.id }];
     return this.#hold(service, { dependsOn: [...new Set(waits)].sort().join(",") });
   }
 
   /** A new service may be this one under another name, and need its role or its resources. */
-  #staysForReturn({ spec: { task }, job }: Service): boolean {
+  #staysForRollback({ spec: { task }, job }: Service): boolean {
     const changed = [...this.#wanted.values()].filter(isChanged);
     const isExclusive =
       isSingleton(task) || (task.reservedMemoryBytes ?? task.reservedNanoCpus ?? task.generic);
@@ -176,7 +179,7 @@ export class ReleasePlanner {
   }
 }
 
-function returnsToLiveRevision(view: ClusterView, { name, revision }: StackRequest): boolean {
+function goesBackToLiveRevision(view: ClusterView, { name, revision }: StackRequest): boolean {
   if (revision === undefined || revision.abandoned || revision.failure) return false;
   const isLast = revision.number === findStack(view, name)?.revisions.at(-1)?.number;
   return !(isLast && hasHeldChanges(view, name));

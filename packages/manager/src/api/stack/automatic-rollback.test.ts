@@ -2,8 +2,8 @@
 import { must } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
 import { expect } from "chai";
-import { superviseReleases } from "../../leader/deployments/controller.ts";
-import { RELEASE_BLOCKED_MS_MAX } from "../../limits.ts";
+import { superviseDeployments } from "../../leader/deployments/controller.ts";
+import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { findReturnProblems } from "../status/release-problems.ts";
@@ -116,7 +116,7 @@ describe("a failed release", () => {
   it("returns a start-first service without a gap", () => {
     const stack = live(app(1, START_FIRST));
     stack.release({ ...app(2, START_FIRST), extra: program(2, NOWHERE) });
-    stack.advance(RELEASE_BLOCKED_MS_MAX);
+    stack.advance(DEPLOYMENT_BLOCKED_MS_MAX);
     stack.settle();
     expect(stack.outcomes).to.equal("succeeded failed returned");
     expect(stack.running("web").filter(({ desired }) => desired === "running")).to.have.length(3);
@@ -201,7 +201,7 @@ describe("a failed release", () => {
     const db = program(1, { deploy: { replicas: 0 } });
     const stack = live({ db, web: program(1) });
     stack.deploy({ db, web: program(2, { depends_on: { db: { condition: "service_healthy" } } }) });
-    expect(stack.decide(superviseReleases).again).to.equal(stack.now + RELEASE_BLOCKED_MS_MAX);
+    expect(stack.decide(superviseDeployments).again).to.equal(stack.now + DEPLOYMENT_BLOCKED_MS_MAX);
     expect(stack.finish().finish().outcomes).to.equal("succeeded failed returned");
   });
 

@@ -1,0 +1,109 @@
+/**
+ * Judges the site: each port and domain of a stack against the minutes before the deployment.
+ * site-watcher.ts collects the requests.
+ */
+import type { SiteEntry, SiteReport, SiteResult } from "@skein/common/model/site";
+import type { RequestTally } from "@skein/common/model/trial";
+import {
+  addTallies,
+  FAILURES_MIN,
+  failsClearlyMore,
+  failsMostly,
+  NO_REQUESTS,
+} from "../orchestrator/trial-evidence.ts";
+import type { DeploymentState } from "./observe.ts";
+import { findOutage } from "./outages.ts";
+import { formatEntry } from "./site-entries.ts";
+import { getLastStart, getLastStop, getVersionStamp, isStackSettled } from "./versions.ts";
+
+/** How long an entry without probes may take to get its first visitors. */
+const QUIET_MS_MAX = 3000;
+/** How long the evidence may take after the warm-up. Probes that hang need 9 s. */
+const EVIDENCE_MS_MAX = 15_000;
+
+export type SiteVerdict =
+  | { readonly kind: "open"; readonly until: readonly number[] }
+  | { readonly kind: "failed"; readonly entry: EntryEvidence; readonly site: SiteResult }
+  /** The site fails nothing, although it may be down. No result if it is not watched. */
+  | { readonly kind: "passed"; readonly site?: SiteResult };
+
+export interface EntryEvidence extends SiteEntry {
+  readonly recent: RequestTally;
+  readonly isEnough: boolean;
+}
+
+/** With `isPatient`, errors count only once the newest task has had its time to warm up. */
+export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict {
+  const { now, deployment } = state;
+  const { baseline } = deployment;
+  if (baseline === undefined) return { kind: "passed" };
+  if (baseline.entries.length === 0) return { kind: "passed", site: describeSite([]) };
+  if (!isStackSettled(state)) return { kind: "open", until: [] };
+
+  const report = findCurrentReport(state);
+  const entries = readEntries(state);
+  const warmAt = getLastStart(state) + (isPatient ? baseline.trialMs : 0);
+  const endAt = Math.max(warmAt, getLastStop(state), report?.since ?? 0) + EVIDENCE_MS_MAX;
+  const quietAt = (report?.since ?? endAt) + QUIET_MS_MAX;
+  const site = describeSite(entries);
+
+  const broken = entries.filter(({ wasUp, recent }) => wasUp && failsMostly(recent));
+  const entry = broken.find(({ recent, before }) => failsClearlyMore(recent, before));
+  if (entry !== undefined && now >= warmAt) {
+    const outage = findOutage(state, warmAt - 2 * baseline.trialMs);
+    if (outage) return { kind: "passed", site: { ...site, seen: `${site.seen}, and ${outage}` } };
+    return baseline.trialMs > 0 ? { kind: "failed", entry, site } : { kind: "passed", site };
+  }
+
+  const isAwaited = entries.some((row) => !row.isEnough && (row.isProbed || now < quietAt));
+  const isOpen = report === undefined || broken.length > 0 || isAwaited;
+  if (isOpen && now < endAt) return { kind: "open", until: [warmAt, quietAt, endAt] };
+  return { kind: "passed", site };
+}
+
+/** The stored report, if it is about the versions that run now. */
+function findCurrentReport(state: DeploymentState): SiteReport | undefined {
+  const { site } = state.deployment.observed ?? {};
+  const isCurrent =
+    site?.stamp === getVersionStamp(state) && site.since >= (state.leaderSince ?? 0);
+  return isCurrent ? site : undefined;
+}
+
+/** Empty until there is a report about the versions that run now. */
+export function readEntries(state: DeploymentState): readonly EntryEvidence[] {
+  const { entries = [] } = state.deployment.baseline ?? {};
+  return (findCurrentReport(state)?.entries ?? []).flatMap((row, at) => {
+    const entry = entries[at];
+    return entry ? { ...entry, ...row } : [];
+  });
+}
+
+/** For a service that has just failed. Undefined while the requests since then are too few. */
+export function isSiteDown(state: DeploymentState): boolean | undefined {
+  const watched = state.deployment.baseline?.entries.some(({ wasUp }) => wasUp) === true;
+  if (!watched) return false;
+
+  const entries = readEntries(state).filter(({ wasUp }) => wasUp);
+  const failing = entries.filter(({ recent }) => failsMostly(recent));
+  if (failing.some(({ recent }) => recent.failures >= FAILURES_MIN)) return true;
+
+  const isKnown = entries.every(({ isEnough, recent }) => isEnough || recent.requests > 0);
+  return entries.length > 0 && failing.length === 0 && isKnown ? false : undefined;
+}
+
+function describeSite(entries: readonly EntryEvidence[]): SiteResult {
+  const failing = entries.find(({ recent }) => failsMostly(recent));
+  if (failing !== undefined) return { state: "fails", seen: describeEntry(failing) };
+
+  const { requests, failures } = entries
+    .map(({ recent }) => recent)
+    .reduce(addTallies, NO_REQUESTS);
+  if (requests === 0) return { state: "unseen", seen: "no HTTP responses to judge" };
+  return { state: "answers", seen: `${failures} of the last ${requests} requests failed` };
+}
+
+/** "8 of the last 8 requests to port 80 failed" */
+export function describeEntry(entry: EntryEvidence): string {
+  const { failures, requests } = entry.recent;
+  return `${failures} of the last ${requests} requests to ${formatEntry(entry)} failed`;
+}

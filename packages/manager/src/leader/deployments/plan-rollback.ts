@@ -1,0 +1,212 @@
+/** Turns the decisions of an automatic rollback (decide-rollback.ts) into steps and stored rows. */
+import { unreachable } from "@skein/common/assert";
+import { serviceId, taskId } from "@skein/common/ids";
+import type { Service, ServiceSpec } from "@skein/common/model/service";
+import { isSingleton } from "@skein/common/model/singleton";
+import {
+  type DeploymentChange,
+  type DeploymentFailure,
+  findLastFailure,
+  type UndoRow,
+} from "@skein/common/model/stack";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import type { CommandOf } from "../../store/command.ts";
+import type { ControllerContext } from "../../store/decision.ts";
+import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
+import { addTallies, NO_EVIDENCE } from "../orchestrator/trial-evidence.ts";
+import {
+  findChangedService,
+  findSpecBefore,
+  isPublished,
+  isReplacedBy,
+  runsOnce,
+} from "./changes.ts";
+import {
+  decideRollback,
+  isStaying,
+  type RollbackDecision,
+  type ServiceDecision,
+} from "./decide-rollback.ts";
+import type { DeploymentState, ServiceProgress } from "./observe.ts";
+import { explainUnsafeSpec } from "./obstacles.ts";
+import { listNewTasks } from "./versions.ts";
+
+type End = CommandOf<"end-release">;
+export type DeploymentStep = End["steps"][number];
+export type DeploymentPlan = Pick<End, "failure" | "rollback" | "steps">;
+
+interface Undo extends Omit<UndoRow, "service"> {
+  readonly steps: readonly DeploymentStep[];
+}
+
+interface PlanContext extends Pick<ControllerContext, "newId"> {
+  readonly state: DeploymentState;
+  readonly failure: DeploymentFailure;
+  readonly decision: RollbackDecision;
+}
+
+/** If a service fails after an earlier step of the rollback, only what was kept is decided again. */
+export function planRollback(
+  { newId }: ControllerContext,
+  state: DeploymentState,
+  failure: DeploymentFailure,
+): DeploymentPlan {
+  const { deployment, stack } = state;
+  const earlier = (deployment.rollback && findLastFailure(stack.revisions)?.undo) ?? [];
+  const findFinal = (name: string): UndoRow | undefined =>
+    earlier.find(({ service, isKept }) => service === name && !isKept);
+
+  const decision = decideRollback(state, failure);
+  const plans = deployment.changes.map((change) => {
+    const final = findFinal(change.name);
+    if (final !== undefined) return { steps: [], row: final };
+    const { steps, ...row } = planChange({ newId, state, failure, decision }, change);
+    return { steps, row: { service: change.name, ...row } };
+  });
+
+  const finishing = [...decision.services].flatMap(([{ change }, row]) =>
+    row.kind === "keep" && row.finishes && !findFinal(change.name) ? change.name : [],
+  );
+  // Errors of the site on a mix of versions say nothing more about the new one.
+  const hasSiteFailed = deployment.rollback?.hasSiteFailed === true || decision.hasSiteFailed;
+  return {
+    failure: { ...failure, undo: plans.map(({ row }) => row) },
+    rollback: { finishing, hasSiteFailed },
+    // In reverse order, a port that moved between services is free when it moves back.
+    steps: plans.toReversed().flatMap(({ steps }) => steps),
+  };
+}
+
+function planChange(context: PlanContext, change: DeploymentChange): Undo {
+  const { state, decision } = context;
+  for (const [row, decided] of decision.services) {
+    if (row.change === change) return planService(context, row, decided);
+  }
+
+  const waitsForRemoval = findChangedService(state.view, state.stack, change);
+  if (waitsForRemoval) return { action: "returned", steps: discardHeld(waitsForRemoval) };
+  return planRemoved(context, change);
+}
+
+function planService(context: PlanContext, row: ServiceProgress, decided: ServiceDecision): Undo {
+  const { service } = row;
+  const marks = {
+    ...(hasServed(context.state, row) && ({ hasServed: true } as const)),
+    ...(runsOnce(service.spec) && ({ isJob: true } as const)),
+  };
+  const stop = [...discardHeld(service), ...planPause(service, context.failure)];
+
+  switch (decided.kind) {
+    case "discard":
+      return { action: "returned", ...marks, steps: discardHeld(service) };
+    case "go-back": {
+      const { action, steps } = planGoingBack(context, row, marks.hasServed === true);
+      return { action, ...marks, steps: [...discardHeld(service), ...steps] };
+    }
+    case "keep":
+      return {
+        ...stay(decided.reason),
+        isKept: true,
+        ...marks,
+        steps: decided.finishes ? [] : stop,
+      };
+    case "blocked": {
+      const written = decided.hasWritten && { hasWritten: decided.hasWritten };
+      return { ...stay(decided.reason), ...written, ...marks, steps: stop };
+    }
+    default:
+      return unreachable(decided);
+  }
+}
+
+function planGoingBack({ failure }: PlanContext, row: ServiceProgress, hasRun: boolean): Undo {
+  const { service, change } = row;
+  const before = findSpecBefore(service, change);
+
+  if (runsOnce(service.spec)) {
+    const removal = { ...buildHoldStep(service), change: { dependsOn: "", isStarted: false } };
+    const restore = { ...buildUpdateStep(service, before ?? service.spec), run: false };
+    const idle = before ? "returned" : "removed";
+    return { action: hasRun ? "ran" : idle, steps: before ? [restore] : [removal, restore] };
+  }
+  if (before === undefined) {
+    return { action: "removed", steps: [{ kind: "remove-service", serviceId: service.id }] };
+  }
+
+  const { reason = failure.reason } = service.updateStatus ?? {};
+  const failedTask = failure.service === change.name && failure.taskId;
+  const undoes = failedTask ? { failedTask: taskId(failedTask), reason } : {};
+  const step = buildUpdateStep(service, before);
+  return { action: "returned", steps: [service.job ? step : { ...step, undoes }] };
+}
+
+/** For a service that no longer exists. */
+function planRemoved({ state, decision, newId }: PlanContext, change: DeploymentChange): Undo {
+  const { before } = change;
+  if (before === undefined) return { action: "removed", steps: [] };
+  if (change.spec !== undefined) return stay("it was removed by hand during the deployment");
+
+  // A service that was added may be the same singleton under another name.
+  const isSuccessor = (other: DeploymentChange): boolean =>
+    isReplacedBy(change, other) || (other.before === undefined && isSingleton(before.task));
+  for (const [row, { kind }] of decision.services) {
+    if (!isStaying(kind) || !isSuccessor(row.change)) continue;
+    const kept = kind === "keep" && ({ isKept: true } as const);
+    return { ...stay(`it was removed, and ${row.change.name} has taken its place`), ...kept };
+  }
+
+  const obstacle = explainUnsafeSpec(state.view, state.stack, undefined, before);
+  if (obstacle !== undefined) return stay(`it was removed, and ${obstacle}`);
+  return { action: "returned", steps: [buildCreateStep(newId(), before)] };
+}
+
+/** Only the ingress counts requests. Behind a stack's own proxy, a listening task stands for them. */
+function hasServed({ deployment }: DeploymentState, row: ServiceProgress): boolean {
+  const { service } = row;
+  const tasks = listNewTasks(row);
+  if (service.job !== undefined) return tasks.some(({ nodeId }) => nodeId !== undefined);
+
+  const served = tasks.filter(({ servingSince }) => servingSince !== undefined);
+  if (!isPublished(service)) {
+    const listens = served.some(({ status }) => status.listens?.length);
+    return listens && (deployment.observed?.site?.tried.requests ?? 0) > 0;
+  }
+
+  const { new: beside, alone } = service.trial?.evidence ?? NO_EVIDENCE;
+  return service.trial === undefined ? served.length > 0 : addTallies(beside, alone).requests > 0;
+}
+
+function stay(reason: string): Undo {
+  return { action: "stayed", reason: reason.slice(0, SHORT_TEXT_MAX), steps: [] };
+}
+
+function planPause(
+  { id, specIndex, updateStatus }: Service,
+  failure: DeploymentFailure,
+): readonly DeploymentStep[] {
+  if (updateStatus?.state !== "updating") return [];
+  const message = `update paused because ${failure.service} failed`;
+  const status = { ...updateStatus, state: "paused", message } as const;
+  return [{ kind: "set-update-status", serviceId: id, specIndex, status, rollback: false }];
+}
+
+function discardHeld(service: Service): readonly DeploymentStep[] {
+  return service.held ? [buildHoldStep(service)] : [];
+}
+
+export function buildHoldStep({ id, version }: Service): CommandOf<"hold-service"> {
+  return { kind: "hold-service", serviceId: id, version };
+}
+
+export function buildUpdateStep(
+  { id, version }: Service,
+  spec: ServiceSpec,
+): CommandOf<"update-service"> {
+  const historyMax = SERVICE_HISTORY_MAX;
+  return { kind: "update-service", serviceId: id, version, spec, rollback: false, historyMax };
+}
+
+export function buildCreateStep(id: string, spec: ServiceSpec): CommandOf<"create-service"> {
+  const step = { kind: "create-service", serviceId: serviceId(id), spec } as const;
+  return runsOnce(spec) ? { ...step, run: false } : step;
+}

@@ -1,0 +1,122 @@
+/** The ports and domains of a stack: who serves them, and how they did before a deployment. */
+import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
+import type { NodeId } from "@skein/common/ids";
+import { HTTPS_PORT } from "@skein/common/model/domain";
+import type { Service } from "@skein/common/model/service";
+import type { SiteEntry } from "@skein/common/model/site";
+import { listKnownHttpEntries } from "@skein/common/model/site-entries";
+import { STACK_LABEL, type Stack } from "@skein/common/model/stack";
+import type { Task } from "@skein/common/model/task";
+import type { RequestTally } from "@skein/common/model/trial";
+import type { ClusterView } from "../../store/view.ts";
+import { listActiveServices } from "../orchestrator/slot-state.ts";
+import { addTallies, failsMostly, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
+import { isScaledToZero } from "./changes.ts";
+import { listServingTasks } from "./versions.ts";
+
+/** The busiest ports and domains of a stack are watched. Each is stored in every report. */
+export const SITE_ENTRIES_MAX = 16;
+/** With this many successes before, eight failures in a row are no chance. */
+const BASELINE_REQUESTS_MIN = 5;
+
+export type EntryAddress = Pick<SiteEntry, "port" | "host">;
+type StackName = Pick<Stack, "name">;
+
+export interface ProbeOrder {
+  readonly nodeId: NodeId;
+  readonly probe: SiteProbe;
+}
+
+/** "port 8080", "shop.example" */
+export function formatEntry({ port, host }: EntryAddress): string {
+  if (host === undefined) return `port ${port}`;
+  return port === HTTPS_PORT ? host : `${host}:${port}`;
+}
+
+export function isSameEntry(a: EntryAddress, b: EntryAddress): boolean {
+  return a.port === b.port && a.host === b.host;
+}
+
+function listStackServices(view: ClusterView, { name }: StackName): readonly Service[] {
+  return listActiveServices(view).filter(
+    ({ spec }) => spec.labels[STACK_LABEL] === name && !isScaledToZero(spec),
+  );
+}
+
+/** Several services can share an entry by their paths. None is left if the file closed it. */
+export function listEntryOwners(
+  view: ClusterView,
+  stack: StackName,
+  entry: EntryAddress,
+): readonly Service[] {
+  return listStackServices(view, stack).filter((service) =>
+    entry.host === undefined
+      ? service.ports.some((port) => port.protocol === "tcp" && port.publishedPort === entry.port)
+      : listKnownHttpEntries(service).some((known) => isSameEntry(known, entry)),
+  );
+}
+
+export function selectEntryCounts(
+  owners: readonly Service[],
+  entry: EntryAddress,
+  counts: readonly EntryCounts[],
+): readonly EntryCounts[] {
+  const names = new Set(owners.map(({ spec }) => spec.name));
+  return counts.filter((row) => names.has(row.service) && isSameEntry(row, entry));
+}
+
+/** Undefined for a wildcard, which no request can name. */
+export function buildProbeOrder(task: Task, { port, host }: EntryAddress): ProbeOrder | undefined {
+  if (task.nodeId === undefined || host?.startsWith("*")) return undefined;
+  return { nodeId: task.nodeId, probe: { taskId: task.id, port, ...(host && { host }) } };
+}
+
+/** The entries that are known to speak HTTP, with their visitors. `counts` has all nodes' rows. */
+export function listSiteEntries(
+  view: ClusterView,
+  stack: StackName,
+  counts: readonly EntryCounts[],
+): readonly SiteEntry[] {
+  const services = listStackServices(view, stack);
+  const names = new Set(services.map(({ spec }) => spec.name));
+  const seen = counts.filter(({ service }) => names.has(service));
+  const all = [...services.flatMap(listKnownHttpEntries), ...seen];
+  const addresses = new Map(all.map((entry) => [formatEntry(entry), entry]));
+
+  const entries = [...addresses.values()].map(({ port, host }): SiteEntry => {
+    const rows = seen.filter((row) => row.port === port && row.host === host);
+    const sum = (key: "minutes" | "seconds"): RequestTally =>
+      rows.map((row) => row[key]).reduce(addTallies, NO_REQUESTS);
+    const before = sum("minutes");
+    const wasUp = before.failures * 2 < before.requests && !failsMostly(sum("seconds"));
+    const hasLongPolls = rows.some(({ stalled }) => stalled > 0);
+    return { port, ...(host && { host }), before, wasUp, isProbed: false, hasLongPolls };
+  });
+  return entries
+    .toSorted((a, b) => b.before.requests - a.before.requests)
+    .slice(0, SITE_ENTRIES_MAX);
+}
+
+/** One probe shows whether `/` succeeds. A quiet entry needs a few. */
+export function planBaselineProbes(
+  view: ClusterView,
+  stack: StackName,
+  entry: SiteEntry,
+): readonly ProbeOrder[] {
+  const count = Math.max(1, BASELINE_REQUESTS_MIN - entry.before.requests + entry.before.failures);
+  return listEntryOwners(view, stack, entry).flatMap((service) => {
+    const [task] = listServingTasks(view, service);
+    const order = task && buildProbeOrder(task, entry);
+    return order ? Array.from({ length: count }, () => order) : [];
+  });
+}
+
+/** Probes of a `/` that does not succeed say nothing about the other pages. */
+export function addBaselineProbes(entry: SiteEntry, outcomes: readonly ProbeOutcome[]): SiteEntry {
+  const requests = outcomes.filter((outcome) => outcome === "answered").length;
+  if (requests === 0 || outcomes.includes("failed")) return entry;
+
+  const wasUp = entry.wasUp || entry.before.failures === 0;
+  const before = addTallies(entry.before, { requests, failures: 0 });
+  return { ...entry, before, wasUp, isProbed: true };
+}

@@ -1,0 +1,157 @@
+/**
+ * Gathers the evidence about running deployments that is not in the store: requests, probes and
+ * checks of volumes. One instance lasts for as long as one leader polls the nodes.
+ */
+import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
+import type { Service } from "@skein/common/model/service";
+import type { SiteReport } from "@skein/common/model/site";
+import {
+  getStepIndex,
+  isSupervised,
+  type Observations,
+  type Stack,
+} from "@skein/common/model/stack";
+import type { Command } from "../../store/command.ts";
+import { isDeepEqual } from "../../store/compare.ts";
+import type { ClusterView } from "../../store/view.ts";
+import { type Counters, needsEvidence, TrialCounter } from "../orchestrator/trial-counter.ts";
+import { failsMostly } from "../orchestrator/trial-evidence.ts";
+import { type DeploymentState, type ObserverContext, observeDeployment } from "./observe.ts";
+import { listUncheckedServices } from "./obstacles.ts";
+import { type SiteProbeOrder, SiteWatcher } from "./site-watcher.ts";
+
+/** A report that can change no verdict is stored only this often. */
+const REPORT_MS = 2000;
+
+/** What the nodes that responded have counted, by their ids. */
+export interface NodeCounts {
+  readonly tasks: ReadonlyMap<string, readonly Counters[]>;
+  readonly entries: ReadonlyMap<string, readonly EntryCounts[]>;
+}
+
+/** Have the services changed no file in their volumes since their versions of `index` started? */
+export interface VolumeCheck {
+  readonly services: readonly { readonly service: Service; readonly index: number }[];
+  /** Takes the results in the same order. */
+  readonly toCommand: (areUntouched: readonly boolean[]) => Command;
+}
+
+export interface WatchEffects {
+  readonly commands: Command[];
+  readonly probes: SiteProbeOrder[];
+  readonly volumeChecks: VolumeCheck[];
+}
+
+interface Watch {
+  readonly index: number;
+  readonly site: SiteWatcher;
+  reportAt: number;
+  checksVolumes: boolean;
+}
+
+export function needsWatcher(view: ClusterView): boolean {
+  return view.services.list().some(needsEvidence) || view.stacks.list().some(isWatched);
+}
+
+function isWatched(stack: Stack): boolean {
+  const { baseline, observed } = stack.release ?? {};
+  return isSupervised(stack) && Boolean(baseline?.entries.length || observed?.pending);
+}
+
+export class DeploymentWatcher {
+  readonly #trials = new TrialCounter();
+  /** By stack id. */
+  #watches = new Map<string, Watch>();
+  /** The trials count probes as the requests of one more node. By task id. */
+  readonly #probes = new Map<string, Counters>();
+
+  poll(context: ObserverContext, counts: NodeCounts): WatchEffects {
+    const { view, now } = context;
+    const tasks = new Map([...counts.tasks, ["", [...this.#probes.values()]]]);
+    const commands = [...this.#trials.count(view, now, tasks)];
+    const effects: WatchEffects = { commands, probes: [], volumeChecks: [] };
+
+    const earlier = this.#watches;
+    this.#watches = new Map();
+    for (const stack of view.stacks.list().filter(isWatched)) {
+      const state = observeDeployment(context, stack);
+      if (state === undefined) continue;
+
+      const index = getStepIndex(state.deployment);
+      const known = earlier.get(stack.id);
+      const fresh = { index, site: new SiteWatcher(), reportAt: 0, checksVolumes: false };
+      const watch = known?.index === index ? known : fresh;
+      this.#watches.set(stack.id, watch);
+      this.#watchSite(state, watch, counts, effects);
+      checkVolumes(state, watch, effects);
+    }
+    return effects;
+  }
+
+  #watchSite(
+    state: DeploymentState,
+    watch: Watch,
+    counts: NodeCounts,
+    effects: WatchEffects,
+  ): void {
+    const { report, probes } = watch.site.poll(state, counts.entries);
+    for (const order of probes) {
+      const done = (outcome: ProbeOutcome): void => {
+        order.done(outcome);
+        this.#countProbe(order.probe.taskId, outcome);
+      };
+      effects.probes.push({ ...order, done });
+    }
+
+    const stored = state.deployment.observed?.site;
+    const isDue = state.now >= watch.reportAt || mayChangeVerdict(report, stored);
+    if (!isDue || report.entries.length === 0 || isDeepEqual(report, stored)) return;
+    watch.reportAt = state.now + REPORT_MS;
+    effects.commands.push(buildReport(state, { site: report }));
+  }
+
+  #countProbe(task: string, outcome: ProbeOutcome): void {
+    if (outcome === "unknown") return;
+    const { answered = 0, failed = 0 } = this.#probes.get(task) ?? {};
+    const counts = { answered, failed };
+    counts[outcome] += 1;
+    const requests = counts.answered + counts.failed;
+    this.#probes.set(task, { task, ...counts, requests, errors: counts.failed });
+  }
+}
+
+function mayChangeVerdict(report: SiteReport, stored: SiteReport | undefined): boolean {
+  if (report.stamp !== stored?.stamp || report.since !== stored.since) return true;
+  return report.entries.some(({ recent, isEnough }, at) => {
+    const old = stored.entries[at];
+    const isFirst = old?.recent.requests === 0 && recent.requests > 0;
+    return isFirst || isEnough !== old?.isEnough || failsMostly(recent) || failsMostly(old.recent);
+  });
+}
+
+function checkVolumes(state: DeploymentState, watch: Watch, effects: WatchEffects): void {
+  if (watch.checksVolumes || state.deployment.observed?.pending === undefined) return;
+  const rows = listUncheckedServices(state);
+  if (rows.length === 0) return;
+
+  watch.checksVolumes = true;
+  effects.volumeChecks.push({
+    services: rows.map(({ service, change }) => ({ service, index: change.index })),
+    toCommand: (areUntouched) => {
+      const volumes = rows.map(({ change }, at) => ({
+        service: change.name,
+        isUntouched: areUntouched[at] === true,
+      }));
+      return buildReport(state, { volumes });
+    },
+  });
+}
+
+function buildReport({ stack, deployment }: DeploymentState, observed: Observations): Command {
+  return {
+    kind: "report-deployment",
+    stackId: stack.id,
+    index: getStepIndex(deployment),
+    observed,
+  };
+}
