@@ -105,3 +105,6 @@ export const RESTART_STABLE_MS = 10_000;
 
 /** Longest time a blue-green update keeps the old tasks, which double the service's resources. */
 export const UPDATE_STANDBY_MS_MAX = 86_400_000;
+
+/** A deployment's probe has failed if the head of the task's response takes longer. */
+export const SITE_PROBE_TIMEOUT_MS = 5000;

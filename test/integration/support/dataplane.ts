@@ -1,10 +1,12 @@
 /** Runs nodes' data planes in this process over real sockets and TLS, for tests and benchmarks. */
 
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
 import { clusterId, type NodeId, nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import type { Network } from "@skein/common/io/network";
@@ -24,6 +26,8 @@ import type {
   LocalTask,
   MessageFromDataPlane,
   MessageToDataPlane,
+  SiteAnswer,
+  SiteQuery,
 } from "../../../packages/worker/src/dataplane/protocol.ts";
 import type { TcpBackend } from "../../../packages/worker/src/dataplane/shell/sockets/conn.ts";
 import { chooseTcpBackend } from "../../../packages/worker/src/dataplane/shell/sockets/raw-tcp.ts";
@@ -166,6 +170,19 @@ export class TestNode {
     const id = this.messages.length + 1;
     this.send({ kind: "scrape", id });
     return (await this.waitFor("metrics", (message) => message.id === id)).text;
+  }
+
+  async readEntries(): Promise<readonly EntryCounts[]> {
+    return (await this.#ask({ kind: "read-entries", id: randomUUID() })).entries ?? [];
+  }
+
+  async probe(probe: SiteProbe): Promise<ProbeOutcome | undefined> {
+    return (await this.#ask({ kind: "probe-site", id: randomUUID(), probe })).outcome;
+  }
+
+  #ask(query: SiteQuery): Promise<SiteAnswer> {
+    this.#plane.handle(query);
+    return this.waitFor("site-answer", ({ id }) => id === query.id);
   }
 
   /** Drops all frames to and from these hosts. An empty list heals the cut. */

@@ -1,8 +1,10 @@
 /** A node's ingress for simulated requests, made of the real balancer and the real counters. */
+import type { EntryCounts } from "@skein/common/api/site";
 import type { TaskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { Balancer } from "@skein/worker/dataplane/balancer";
-import { RequestEvidence } from "@skein/worker/dataplane/http/request-evidence";
+import { EntryEvidence } from "@skein/worker/dataplane/http/entry-evidence";
+import { isWarmingUp, RequestEvidence } from "@skein/worker/dataplane/http/request-evidence";
 import type { SimClock } from "../sim-clock.ts";
 
 export const SHOP_HOST = "shop.example";
@@ -11,6 +13,10 @@ const CLIENT_TIMEOUT_MS = 8000;
 export interface Visit {
   readonly client: string;
   readonly target: string;
+  /** Absent: 443. */
+  readonly port?: number;
+  /** Absent: `SHOP_HOST`. */
+  readonly host?: string;
 }
 
 /** A task's response. Undefined if it refuses the connection. */
@@ -24,6 +30,7 @@ export class SimIngress {
   readonly #app: SimApp;
   readonly #balancer: Balancer;
   readonly #evidence = new RequestEvidence();
+  readonly #entries = new EntryEvidence();
   #routes: readonly ServiceRoute[] = [];
 
   constructor(clock: SimClock, nodeId: string, app: SimApp) {
@@ -33,21 +40,30 @@ export class SimIngress {
   }
 
   setRoutes(routes: readonly ServiceRoute[]): void {
-    if (routes !== this.#routes) this.#balancer.replace(routes, this.#clock.now());
+    if (routes === this.#routes) return;
+    this.#balancer.replace(routes, this.#clock.now());
+    this.#entries.serve(this.#clock.now(), this.#balancer.routes());
     this.#routes = routes;
   }
 
   /** Returns false if the request will fail, or finds no task. */
   send(visit: Visit, tried = new Set<TaskId>()): boolean {
     const clock = this.#clock;
-    const request = { host: SHOP_HOST, target: visit.target };
-    const route = this.#balancer.find(443, request);
+    const request = { method: "GET", host: visit.host ?? SHOP_HOST, target: visit.target };
+    const route = this.#balancer.find(visit.port ?? 443, request);
+    if (route === undefined) return false;
+
     const client = { source: visit.client, request };
-    const task =
-      route && this.#balancer.pick(route.key, clock.now(), tried, client)?.backend.taskId;
-    if (task === undefined) return false;
-    const response = this.#app(task, visit);
-    if (response === undefined) return this.send(visit, tried.add(task));
+    const task = this.#balancer.pick(route.key, clock.now(), tried, client)?.backend.taskId;
+    const response = task && this.#app(task, visit);
+    if (task !== undefined && response === undefined) return this.send(visit, tried.add(task));
+
+    const atEntry = this.#entries.begin(clock.now(), route.key, visit.client, request);
+    if (task === undefined || !response) {
+      if (atEntry) this.#entries.failed(clock.now(), atEntry);
+      return false;
+    }
+    if (atEntry) this.#entries.sent(clock.now(), atEntry);
 
     const identity = { service: "web", task, method: "GET", ...visit };
     const watched = this.#evidence.begin(clock.now(), identity);
@@ -57,10 +73,20 @@ export class SimIngress {
     const isAnswered = response.afterMs < CLIENT_TIMEOUT_MS;
     clock.after(Math.min(response.afterMs, CLIENT_TIMEOUT_MS), () => {
       this.#balancer.count(task, true, -1);
-      if (isAnswered) this.#evidence.responded(clock.now(), watched, response.status);
-      else this.#evidence.clientLeft(clock.now(), watched);
+      const [now, { status }] = [clock.now(), response];
+      if (isAnswered) this.#evidence.responded(now, watched, status);
+      else this.#evidence.clientLeft(now, watched);
+
+      if (atEntry === undefined) return;
+      if (isAnswered)
+        this.#entries.responded(now, atEntry, status, isWarmingUp(now, watched, status));
+      else this.#entries.clientLeft(now, atEntry);
     });
     return isAnswered && response.status < 500;
+  }
+
+  readEntries(): EntryCounts[] {
+    return this.#entries.read(this.#clock.now());
   }
 
   readCounters() {

@@ -3,17 +3,22 @@ import * as v from "valibot";
 import { requestTallySchema } from "../model/trial.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 
+/** These routes are not in `API_ROUTES`. A worker serves them to managers only, and on no socket. */
+export const ENTRY_COUNTS_PATH = "/skein/v1/site/entries";
+export const SITE_PROBE_PATH = "/skein/v1/site/probe";
+
 /** One node's requests at one port or domain. A row shows that HTTP is spoken there. */
 export const entryCountsSchema = v.object({
+  /** The service's name. */
   service: shortText,
-  /** The published port. */
+  /** The published port. It is 443 for a domain. */
   port: count,
   /** The domain or host rule that matched, as the service states it. Never a client's own text. */
   host: v.exactOptional(shortText),
-  /** These two grow while the worker runs. A request that finds no task has failed. */
+  /** These two grow while the data plane runs. A request that finds no task has failed. */
   answered: count,
   failed: count,
-  /** Requests that have waited long for a response, and still wait. */
+  /** Requests that have waited long for a response, and still wait. No tally has them yet. */
   stalled: count,
   /** The last five minutes. */
   minutes: requestTallySchema,
@@ -22,15 +27,21 @@ export const entryCountsSchema = v.object({
 });
 export type EntryCounts = Decoded<typeof entryCountsSchema>;
 
+export const entryCountsResponseSchema = v.object({ entries: v.array(entryCountsSchema) });
+
 /** A `GET /` that a node sends to one of its tasks, as its ingress would forward it. */
 export const siteProbeSchema = v.object({
   taskId: shortText,
   /** The published port. It is 443 for a domain. */
   port: count,
-  /** Absent if the service answers every host name at that port. */
+  /** As in `EntryCounts`. Absent if the service answers every host name at that port. */
   host: v.exactOptional(shortText),
 });
 export type SiteProbe = Decoded<typeof siteProbeSchema>;
 
+export const siteProbeResponseSchema = v.object({
+  outcome: v.picklist(["answered", "failed", "unknown"]),
+});
+
 /** `unknown` is no evidence: a 4xx status, a task that has ended, or a node that does not answer. */
-export type ProbeOutcome = "answered" | "failed" | "unknown";
+export type ProbeOutcome = Decoded<typeof siteProbeResponseSchema>["outcome"];

@@ -517,6 +517,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "withdrawn":
       case "cut-applied":
         return undefined; // The launcher gets it.
+      case "site-answer":
+        return undefined; // The worker's API gets it.
       case "fault":
         return undefined; // It reaches the leader in the node's description.
       default:

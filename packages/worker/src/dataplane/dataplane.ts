@@ -254,9 +254,17 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return this.#balancer.openRequests(taskId);
   }
 
-  /** The service that a connection or a request would reach, or "". */
-  findService(port: number, request: ClientRequest["request"]): string {
-    return this.#balancer.find(port, request)?.serviceName ?? "";
+  /** The route that a connection or a request would take. */
+  findRoute(port: number, request: ClientRequest["request"]): PortRoute | undefined {
+    return this.#balancer.find(port, request);
+  }
+
+  listRoutes(): Iterable<PortRoute> {
+    return this.#balancer.routes();
+  }
+
+  getLocalTask(taskId: TaskId): LocalTask | undefined {
+    return this.#prober.get(taskId);
   }
 
   /** `task` is an id or an address. A task that no table lists yet counts as its own service. */

@@ -4,6 +4,7 @@
  * target ports.
  */
 
+import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { Subnet } from "@skein/common/ipv4";
 import type { IngressSettings } from "@skein/common/model/ingress-settings";
@@ -146,6 +147,18 @@ export interface EndedFlows {
   readonly restarted: readonly FlowTarget[];
 }
 
+/** The leader's questions about the site. A `SiteAnswer` with the same id follows. */
+export type SiteQuery =
+  | { readonly kind: "read-entries"; readonly id: string }
+  | { readonly kind: "probe-site"; readonly id: string; readonly probe: SiteProbe };
+
+export interface SiteAnswer {
+  readonly kind: "site-answer";
+  readonly id: string;
+  readonly entries?: readonly EntryCounts[];
+  readonly outcome?: ProbeOutcome;
+}
+
 /** Adds the messages that the shell handles itself, such as those about partitions. */
 export type MessageToDataPlaneHost =
   | MessageToDataPlane
@@ -170,6 +183,7 @@ export type MessageToDataPlaneHost =
   | { readonly kind: "call"; readonly call: RelayCall; readonly manager: string }
   /** The identity files were renewed: read them again. */
   | { readonly kind: "identity" }
+  | SiteQuery
   | InnerNetworkMessage
   | DnsClientMessage
   | OverlayOptionsMessage
@@ -191,6 +205,7 @@ export interface FaultReport {
 
 export type MessageFromDataPlane =
   | FaultReport
+  | SiteAnswer
   /** All services whose requests mostly fail, at every change. */
   | { readonly kind: "fault"; readonly name: "requests"; readonly services: readonly string[] }
   /** All pools that have run short of late, at every change. */

@@ -43,6 +43,8 @@ function cacheKey(message: MessageToDataPlaneHost): string | undefined {
     case "handed-port":
     case "withdraw":
     case "scrape":
+    case "read-entries":
+    case "probe-site":
     case "call":
     case "close":
     case "task-gone":
@@ -66,7 +68,7 @@ export class DataPlaneReportCache {
     // `unreachable` is reported again for each table.
     if (message.kind === "metrics" || message.kind === "unreachable") return;
     if (message.kind === "refused" || message.kind === "withdrawn") return;
-    if (message.kind === "cut-applied") return;
+    if (message.kind === "cut-applied" || message.kind === "site-answer") return;
     if (message.kind === "ready" || message.kind === "failed") {
       this.#startResult = message;
     } else if (message.kind === "fault") {

@@ -315,7 +315,7 @@ function createApi(context: NodeContext, parts: ApiParts, { leave, bug }: Worker
     metricsText,
     bug,
   });
-  return { api, containers, tunnel: createApiTunnel(containers) };
+  return { api, containers, tunnel: createApiTunnel(containers, planes.dataPlane) };
 }
 
 function followRole(

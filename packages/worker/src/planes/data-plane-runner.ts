@@ -1,18 +1,25 @@
 /** Runs the worker's data plane in a thread or in a process, behind one interface. */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker as Thread } from "node:worker_threads";
+import { type EntryCounts, type ProbeOutcome, type SiteProbe } from "@skein/common/api/site";
+import { SITE_PROBE_TIMEOUT_MS } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
 import { killProcess } from "@skein/common/system/process/kill";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { DataPlaneChannel } from "../agent/worker.ts";
-import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
+import type {
+  MessageFromDataPlane,
+  MessageToDataPlaneHost,
+  SiteAnswer,
+  SiteQuery,
+} from "../dataplane/protocol.ts";
 import { AgentMessageCache } from "../dataplane/replay-state.ts";
 import {
   type AttachMessage,
@@ -62,6 +69,8 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   abstract readonly ready: Promise<string | undefined>;
   readonly #listeners: ((message: MessageFromDataPlane) => void)[] = [];
   readonly #scrapes = new Map<number, (text: string) => void>();
+  /** The ids are random, because a data plane process may still answer the previous agent. */
+  readonly #queries = new Map<string, (answer: SiteAnswer) => void>();
   readonly #checks = new Set<(pong: PongMessage | undefined) => void>();
   protected readonly watchdog: ProcessWatchdog;
   #lastScrape = 0;
@@ -108,6 +117,31 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   }
 
   /** Undefined if the data plane does not respond in time. */
+  async readEntries(): Promise<readonly EntryCounts[] | undefined> {
+    const answer = await this.#ask({ kind: "read-entries", id: randomUUID() }, SCRAPE_TIMEOUT_MS);
+    return answer?.entries;
+  }
+
+  async probeSite(probe: SiteProbe): Promise<ProbeOutcome> {
+    const timeoutMs = SITE_PROBE_TIMEOUT_MS + SCRAPE_TIMEOUT_MS;
+    const answer = await this.#ask({ kind: "probe-site", id: randomUUID(), probe }, timeoutMs);
+    return answer?.outcome ?? "unknown";
+  }
+
+  #ask(query: SiteQuery, timeoutMs: number): Promise<SiteAnswer | undefined> {
+    return new Promise((resolve) => {
+      const finish = (answer: SiteAnswer | undefined): void => {
+        clearTimeout(timer);
+        this.#queries.delete(query.id);
+        resolve(answer);
+      };
+      const timer = setTimeout(() => finish(undefined), timeoutMs);
+      this.#queries.set(query.id, finish);
+      this.post(query);
+    });
+  }
+
+  /** Undefined if the data plane does not respond in time. */
   check(): Promise<PongMessage | undefined> {
     return new Promise((resolve) => {
       const finish = (pong: PongMessage | undefined): void => {
@@ -127,6 +161,7 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
       for (const finish of this.#checks) finish(message);
       return;
     }
+    if (message.kind === "site-answer") this.#queries.get(message.id)?.(message);
     if (message.kind === "metrics") this.#scrapes.get(message.id)?.(message.text);
     for (const listener of this.#listeners) listener(message);
   }

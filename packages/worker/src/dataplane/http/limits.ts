@@ -27,3 +27,5 @@ export const PROXY_HEADER_WITHIN_MS = 5000;
 export const HTTP_QUEUE_MAX = 10_000;
 /** A request that has waited this long for the node's CPU is shed. */
 export const HTTP_QUEUE_WAIT_MS_MAX = 5000;
+/** The leader's probes in progress on one node. A further one is not sent. */
+export const SITE_PROBES_MAX = 32;

@@ -72,11 +72,9 @@ export class RequestEvidence {
 
   responded(now: number, request: WatchedRequest, status: number): void {
     if (request.state === "judged") return;
-    const isWarmingUp = status === 503 && now - request.counts.firstRequestAt < WARM_UP_MS;
-    if (status >= 500 && !isWarmingUp) return this.failed(now, request);
+    if (status >= 500 && !isWarmingUp(now, request, status)) return this.failed(now, request);
 
-    this.release(request);
-    request.state = "judged";
+    this.dismiss(request);
     if (status >= 400) return;
     request.counts.answered += 1;
     if (this.#failures.size > 0) this.#failures.delete(hashRequest(request.identity));
@@ -87,8 +85,7 @@ export class RequestEvidence {
     const { state, counts } = request;
     if (state === "judged") return;
 
-    this.release(request);
-    request.state = "judged";
+    this.dismiss(request);
     const isRepeat = this.#remember(now, request);
     if (state === "stalled" || (state === "open" && !isRepeat)) counts.failed += 1;
   }
@@ -102,6 +99,12 @@ export class RequestEvidence {
   release(request: WatchedRequest): void {
     if (request.state === "stalled" && this.#waiting.has(request)) request.counts.stalled -= 1;
     this.#waiting.delete(request);
+  }
+
+  /** Ends the request without counting it. */
+  dismiss(request: WatchedRequest): void {
+    this.release(request);
+    request.state = "judged";
   }
 
   /** Finds stalled requests, and forgets old failures. Call it about once a second. */
@@ -142,6 +145,11 @@ export class RequestEvidence {
     }
     return isRepeat;
   }
+}
+
+/** True for a 503 that is no evidence, because the request's task has only just begun to serve. */
+export function isWarmingUp(now: number, { counts }: WatchedRequest, status: number): boolean {
+  return status === 503 && now - counts.firstRequestAt < WARM_UP_MS;
 }
 
 /** A hash, because a path can be long. A collision misjudges only one request. */

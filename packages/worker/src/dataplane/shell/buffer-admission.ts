@@ -9,6 +9,7 @@ import {
   type BufferMeter,
   WAITING_BYTES,
 } from "../../pools/shell/buffer-budget.ts";
+import type { RouteKey } from "../balancer.ts";
 import { buildRejection, type ClientRequest } from "../connections.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
@@ -20,6 +21,8 @@ const RESPONSE_BYTES = 256 * 1024;
 export interface Application {
   readonly input: { readonly kind: "asked" } & ClientRequest;
   readonly applicant: Pick<BackendRequester, "reject">;
+  /** Learns when the wait here is over. A request that the node refuses is no evidence. */
+  readonly watch?: { asked(route: RouteKey): void };
   /** A wait here does not count against the task's time to respond. */
   readonly timer?: { restartTimeout(): void };
   /** Counts what is buffered for the client. */
@@ -32,7 +35,7 @@ export interface Application {
 export interface AdmissionDeps {
   readonly buffers: BufferBudget;
   readonly clock: Clock;
-  readonly findService: DataPlane["findService"];
+  readonly findRoute: DataPlane["findRoute"];
   readonly submit: (input: DataPlaneInput) => void;
 }
 
@@ -64,6 +67,7 @@ export class AdmissionTicket {
   readonly #admission: BufferAdmission;
   readonly #buffers: BufferBudget;
   readonly #application: Application;
+  readonly #route: RouteKey | undefined;
   readonly #service: string;
   #cancelWait: (() => void) | undefined;
   /** Set while the pacer knows the request. */
@@ -75,7 +79,9 @@ export class AdmissionTicket {
     this.#admission = admission;
     this.#buffers = admission.deps.buffers;
     this.#application = application;
-    this.#service = admission.deps.findService(publishedPort, request);
+    const route = admission.deps.findRoute(publishedPort, request);
+    this.#route = route?.key;
+    this.#service = route?.serviceName ?? "";
   }
 
   /** The applicant may get its task, or be rejected, before this returns. */
@@ -97,7 +103,7 @@ export class AdmissionTicket {
   resume(): void {
     if (this.#isClosed || !this.#maybeEndWait()) return;
     this.#application.meter?.set(0);
-    this.#admission.deps.submit(this.#application.input);
+    this.#ask();
   }
 
   close(): void {
@@ -115,7 +121,8 @@ export class AdmissionTicket {
   /** The request's password was checked for its service, so it must not reach another. */
   #maybeEndWait(): boolean {
     const { timer, input } = this.#application;
-    if (this.#admission.deps.findService(input.publishedPort, input.request) !== this.#service) {
+    const route = this.#admission.deps.findRoute(input.publishedPort, input.request);
+    if ((route?.serviceName ?? "") !== this.#service) {
       this.#reject("the route changed while the request waited");
       return false;
     }
@@ -129,11 +136,17 @@ export class AdmissionTicket {
     applicant.reject(buildRejection(input.id, "full", reason));
   }
 
+  #ask(): void {
+    const { watch, input } = this.#application;
+    if (this.#route !== undefined) watch?.asked(this.#route);
+    this.#admission.deps.submit(input);
+  }
+
   #pace(): void {
-    const { clock, submit } = this.#admission.deps;
-    const { meter, pacer, input } = this.#application;
+    const { clock } = this.#admission.deps;
+    const { meter, pacer } = this.#application;
     meter?.open(this.#buffers, this.#service);
-    if (pacer === undefined) return submit(input);
+    if (pacer === undefined) return this.#ask();
 
     // A burst can be admitted before the first of its responses is charged.
     this.#burst = this.#admission.getBurst(this.#service);
@@ -141,7 +154,7 @@ export class AdmissionTicket {
     const isLargeBurst = this.#burst.requests * RESPONSE_BYTES > this.#buffers.gate.pool.limit;
 
     const isPaced = isLargeBurst || this.#buffers.isShort(this.#service);
-    if (pacer.add(clock.now(), this, isPaced) === "starts") submit(input);
+    if (pacer.add(clock.now(), this, isPaced) === "starts") this.#ask();
     else meter?.set(WAITING_BYTES);
   }
 }

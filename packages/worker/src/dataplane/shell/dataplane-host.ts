@@ -2,6 +2,7 @@
 
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
+import { taskId as toTaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -19,10 +20,11 @@ import {
 } from "../dataplane.ts";
 import { ECHO_QUERY, EchoReceiver } from "../echo-receiver.ts";
 import type { PortProbe } from "../probe.ts";
-import type { MessageFromDataPlane, MessageToDataPlane } from "../protocol.ts";
+import type { MessageFromDataPlane, MessageToDataPlane, SiteQuery } from "../protocol.ts";
 import { SERVICE_COUNTERS, type ServiceCounter, type ServiceTraffic } from "../service-counters.ts";
 import type { DataPlaneExtension, OverlayExtension } from "./extension.ts";
 import { type AccessLogs, openAccessLogs } from "./http/access-logs.ts";
+import { SiteProber } from "./http/site-prober.ts";
 import { Ingress } from "./ingress.ts";
 import { ListenAddressWatcher } from "./listen-addresses.ts";
 import { PasswordThread } from "./passwords/password-thread.ts";
@@ -90,6 +92,7 @@ export class DataPlaneHost {
   readonly #extension: DataPlaneExtension;
   readonly #overlay: OverlayExtension | undefined;
   readonly #probes: PortProbes;
+  readonly #siteProber: SiteProber;
   readonly #addresses: ListenAddressWatcher;
   readonly #shortageReports: Timer;
   #lastId = 0;
@@ -128,19 +131,19 @@ export class DataPlaneHost {
     const passwords = new PasswordThread(files, options.passwordProgram);
     const backends = { tcp, connectUdp, dialer: this.#dialer, passwords };
     const { roundRobinPath, bodyDirectory } = options;
-    const sharedCounter = roundRobinPath === undefined ? {} : { roundRobinPath };
     this.#ingress = new Ingress({
       address: config.address,
       bodyDirectory,
-      findService: (port, request) => plane.findService(port, request),
+      findRoute: (port, request) => plane.findRoute(port, request),
       monitor: options.monitor,
       reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),
       ...backends,
       ...files,
       ...shared,
-      ...sharedCounter,
+      ...(roundRobinPath !== undefined && { roundRobinPath }),
     });
     this.#streams = this.#createStreamServer({ tcp, connectUdp, ...shared });
+    this.#siteProber = this.#createSiteProber(tcp);
     this.#metrics = new DataPlaneMetrics(metrics);
     this.#driver = new StateMachineDriver(
       plane,
@@ -168,7 +171,25 @@ export class DataPlaneHost {
     });
   }
 
-  handle(message: MessageToDataPlane): void {
+  #createSiteProber(tcp: TcpBackend): SiteProber {
+    const { clock, config } = this.#options;
+    return new SiteProber({
+      tcp,
+      clock,
+      dialer: this.#dialer,
+      describeNode: (task) => ({
+        address: config.address,
+        task: this.#plane.getLocalTask(toTaskId(task)),
+        routes: this.#plane.listRoutes(),
+        entries: this.#ingress.entries,
+      }),
+    });
+  }
+
+  handle(message: MessageToDataPlane | SiteQuery): void {
+    if (message.kind === "read-entries" || message.kind === "probe-site") {
+      return this.#answer(message);
+    }
     if (message.kind === "scrape") this.#ingress.reportBytes();
     if (message.kind === "certificate") return this.#ingress.certificate(message);
     if (message.kind === "task-gone") this.#probes.forget(message.taskId);
@@ -184,6 +205,15 @@ export class DataPlaneHost {
     this.#driver.submit(message);
     this.#reportUnreachable();
     this.#reportPorts();
+  }
+
+  #answer(query: SiteQuery): void {
+    const { clock, post } = this.#options;
+    const answer = { kind: "site-answer", id: query.id } as const;
+    if (query.kind === "read-entries") {
+      return post({ entries: this.#ingress.entries.read(clock.now()), ...answer });
+    }
+    void this.#siteProber.probe(query.probe).then((outcome) => post({ outcome, ...answer }));
   }
 
   #reportPorts(): void {
@@ -278,6 +308,7 @@ export class DataPlaneHost {
         return this.#ingress.requester(effect.id)?.reject(effect);
       case "serve":
         this.#dialer.retain(effect.plan.nodes);
+        this.#ingress.entries.serve(this.#options.clock.now(), this.#plane.listRoutes());
         return this.#ingress.serve(effect.plan);
       case "probe":
         return this.#probe(effect);

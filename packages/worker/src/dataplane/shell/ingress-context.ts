@@ -9,6 +9,7 @@ import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
+import type { EntryEvidence } from "../http/entry-evidence.ts";
 import type { RequestHead } from "../http/http-head.ts";
 import type { OwnResponse } from "../http/http-rewrite.ts";
 import type { HeadReservation, LargeHeadBudget } from "../http/large-heads.ts";
@@ -35,7 +36,7 @@ export interface IngressDeps extends LoadShedderDeps {
   readonly connectUdp: TcpBackend["connect"];
   readonly dialer: StreamDialer;
   readonly buffers: BufferBudget;
-  readonly findService: DataPlane["findService"];
+  readonly findRoute: DataPlane["findRoute"];
   readonly passwords: PasswordChecker;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -114,6 +115,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   /** True once another process owns the port. Connections close after their next response. */
   isRetired(server: ServerAddress): boolean;
   readonly evidence: RequestEvidence;
+  readonly entries: EntryEvidence;
   readonly shedder: LoadShedder;
   readonly admission: BufferAdmission;
   readonly gate: RequestGate;

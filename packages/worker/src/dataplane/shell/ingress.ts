@@ -11,6 +11,7 @@ import type { ServingPlan } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import { formatCombinedLogLine, formatJsonLogLine } from "../http/access-log.ts";
 import { answerDomainRequest } from "../http/domain-response.ts";
+import { EntryEvidence } from "../http/entry-evidence.ts";
 import { FailingServices } from "../http/failing-services.ts";
 import { LargeHeadBudget } from "../http/large-heads.ts";
 import { RequestEvidence } from "../http/request-evidence.ts";
@@ -40,6 +41,7 @@ const DRAIN_POLL = { timeoutMs: 2000, intervalMs: 25 };
 
 export class Ingress {
   readonly policy: IngressPolicy;
+  readonly entries = new EntryEvidence();
   readonly #deps: IngressDeps;
   readonly #context: IngressContext;
   /** Keyed by address and port. */
@@ -105,6 +107,7 @@ export class Ingress {
       choosesBySource: () => this.#bySource,
       isRetired: (server) => this.#isRetired || server.withdrawn?.at !== undefined,
       evidence: this.#evidence,
+      entries: this.entries,
       shedder: new LoadShedder(deps, (requests) => {
         deps.metrics.count("skein_ingress_shed_requests_total", requests);
         this.policy.logAdvice(OVERLOADED, "");
@@ -287,6 +290,7 @@ export class Ingress {
       for (const client of this.#clients) client.tick(now);
       this.#context.admission.tick();
       this.#evidence.tick(now);
+      this.entries.tick(now);
       const failing = this.#failing.takeChange(now, this.#plan.services);
       if (failing !== undefined && !this.#isRetired) this.#deps.reportFailing(failing);
       this.#pool.sweep();

@@ -70,7 +70,7 @@ export class GrpcCall implements BackendRequester {
   #task: TaskSession | undefined;
   #upstream: ClientHttp2Stream | undefined;
   /** A stream may rightly wait, so a call never counts as stalled. */
-  #watch: RequestWatch | undefined;
+  readonly #watch: RequestWatch;
   /** The request's messages so far, kept for a retry. Undefined once a retry is impossible. */
   #replay: Buffer[] | undefined = [];
   #isRequestComplete = false;
@@ -89,6 +89,7 @@ export class GrpcCall implements BackendRequester {
     this.#client = client;
     this.#request = request;
     this.#origin = context.policy.findOrigin(request, true, request.head);
+    this.#watch = new RequestWatch(context, request.head, this.#origin.client.address);
     this.#attempts = new ConnectAttempts(context, context.submit);
     this.#id = context.register(this);
     client.pause();
@@ -141,6 +142,7 @@ export class GrpcCall implements BackendRequester {
     this.#ticket = new AdmissionTicket(this.#context.admission, {
       input: { kind: "asked", id: this.#id, publishedPort: server.port, ...client },
       applicant: this,
+      watch: this.#watch,
       meter: this.#meter,
       earlyBytes: HTTP2_STREAM_WINDOW_BYTES,
     });
@@ -168,13 +170,7 @@ export class GrpcCall implements BackendRequester {
     }
     const task = conn instanceof TaskSession ? conn : new TaskSession(conn);
     this.#task = task;
-    const { method, target } = this.#request.head;
-    const request = { client: this.#origin.client.address, method, target };
-    this.#watch = new RequestWatch(this.#context, task, {
-      service: connect.service,
-      task: connect.taskId,
-      ...request,
-    });
+    this.#watch.accepted(task, connect);
     task.listen({ ...IGNORE_EVENTS, closed: () => this.#sessionClosed(task) });
     if (task === conn) this.#send(task);
     // Nothing is sent before the task shows that it speaks HTTP/2. Until then a retry is safe.
@@ -182,6 +178,7 @@ export class GrpcCall implements BackendRequester {
   }
 
   reject({ code, reason }: RejectEffect): void {
+    if (code === "down") this.#watch.unanswered();
     if (code === "unknown") this.#fail(404, "no service matches this host and path");
     else this.#fail(503, reason);
   }
@@ -192,7 +189,7 @@ export class GrpcCall implements BackendRequester {
 
   #sessionClosed(task: TaskSession): void {
     if (this.#upstream !== undefined) return;
-    this.#watch?.failed();
+    this.#watch.taskFailed();
     if (task.hasReceived()) this.#fail(502, "the task does not speak cleartext HTTP/2");
     else this.#retry();
   }
@@ -229,8 +226,8 @@ export class GrpcCall implements BackendRequester {
       if (!isCurrent()) return;
       this.#status = Number(headers[":status"]);
       const code = headers["grpc-status"];
-      if (code !== undefined) this.#watch?.responded(classifyGrpcStatus(code));
-      else if (this.#status !== 200) this.#watch?.responded(this.#status);
+      if (code !== undefined) this.#watch.responded(classifyGrpcStatus(code));
+      else if (this.#status !== 200) this.#watch.responded(this.#status);
       this.#beginResponse(raw, (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0);
       // A listener that is added earlier gets data that came with the headers before this event.
       upstream.on("data", (bytes: Buffer) => this.#forwardResponse(upstream, bytes));
@@ -239,7 +236,7 @@ export class GrpcCall implements BackendRequester {
     upstream.once("trailers", (trailers, _flags, raw: readonly string[] = []) => {
       if (!isCurrent()) return;
       this.#trailers = raw;
-      this.#watch?.responded(classifyGrpcStatus(trailers["grpc-status"]));
+      this.#watch.responded(classifyGrpcStatus(trailers["grpc-status"]));
       // The rest is in memory already, and would be lost if the task exited now.
       upstream.resume();
     });
@@ -303,7 +300,7 @@ export class GrpcCall implements BackendRequester {
       this.#finish(this.#isRequestComplete && upstream.writableFinished);
     } else if (rstCode === constants.NGHTTP2_REFUSED_STREAM) this.#retry();
     else {
-      this.#watch?.failed();
+      this.#watch.taskFailed();
       this.#fail(502, LOST);
     }
   }
@@ -318,6 +315,7 @@ export class GrpcCall implements BackendRequester {
   }
 
   #fail(status: number, message: string): void {
+    if (status === 502) this.#watch.unanswered();
     this.#respond(buildErrorResponse(status, message));
   }
 
@@ -356,6 +354,7 @@ export class GrpcCall implements BackendRequester {
     const context = this.#context;
     this.#client.resume();
     this.#releaseTask(isReusable);
+    this.#watch.close();
     this.#attempts.abortAll();
     this.#ticket?.close();
     context.forget(this.#id);

@@ -317,7 +317,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const exchange = this.#exchange;
     if (this.#isBetweenRequests()) return this.#closeGracefully();
     if (exchange?.wantsBody() === true && !exchange.hasResponseBegun()) return this.conn.reset();
-    exchange?.watch?.clientLeft();
+    exchange?.watch.clientLeft();
     this.restartTimeout();
     this.#seenOut = this.conn.bytesWritten;
   }

@@ -82,8 +82,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   hasLength = false;
   /** Set if the port's gate has let the request pass. */
   admitted: AdmittedRequest | undefined;
-  /** Set while a task has the request and has not responded. */
-  watch: RequestWatch | undefined;
+  readonly watch: RequestWatch;
   readonly #owner: ExchangeOwner;
   readonly #id: number;
   readonly #attempts: ConnectAttempts;
@@ -116,6 +115,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.origin = owner.context.policy.findOrigin(owner, owner.conn.isSecure === true, head);
     this.#owner = owner;
     this.#request = new HttpBodyReader(head.framing);
+    this.watch = new RequestWatch(owner.context, head, this.origin.client.address);
+    if (!this.wantsBody()) this.watch.arrived();
     this.#attempts = new ConnectAttempts(owner.context, owner.context.submit);
     this.#id = owner.context.register(this);
   }
@@ -162,6 +163,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#ticket = new AdmissionTicket(context.admission, {
       input,
       applicant: this,
+      watch: this.watch,
       timer: this.#owner,
       meter: conn.meter,
       earlyBytes: Math.min(bodyBytes(framing) ?? Infinity, HTTP2_STREAM_WINDOW_BYTES),
@@ -173,7 +175,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** False if the request goes to a task now. It has passed the gate, which protects the disk. */
   #maybeBuffer(): boolean {
     const { context, server } = this.#owner;
-    const service = context.admission.deps.findService(server.port, this.head);
+    const service = context.admission.deps.findRoute(server.port, this.head)?.serviceName ?? "";
     const limit = context.options(this.service).bufferBodyBytes;
     const length = bodyBytes(this.head.framing);
     const isExpecting = expectsContinue(this.head);
@@ -260,21 +262,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const options = context.options(this.service);
     if (!mayReachTask(options, this.admitted)) return this.#fail(503, NOT_ADMITTED);
 
-    const {
-      service,
-      task,
-      head: { method, target },
-    } = this;
-    const client = this.origin.client.address;
-    this.watch = new RequestWatch(context, upstream.conn, {
-      service,
-      task,
-      client,
-      method,
-      target,
-    });
-    if (!this.wantsBody()) this.watch.sent();
-
+    this.watch.accepted(upstream.conn, upstream.connect);
     if (upstream.conn === this.#reused) this.#reused.reuse();
     if (options.proxyProtocol) upstream.conn.write(encodeProxyHeader(this.origin.client, server));
     const forwarding = describeForwarding(this.origin, peer, options.trustForwarded);
@@ -291,6 +279,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   reject({ code, reason }: RejectEffect): void {
     if (code === "unknown") return this.#fail(404, "no service matches this host and path");
+    if (code === "down") this.watch.unanswered();
     const lost = this.task !== "";
     this.#fail(
       lost ? 502 : 503,
@@ -309,7 +298,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const part = fed.consumed === bytes.length ? bytes : bytes.subarray(0, fed.consumed);
     if (this.#buffer === undefined) this.#stream(part);
     else this.#buffer.add(part);
-    if (!this.wantsBody()) this.watch?.sent();
+    if (!this.wantsBody()) this.watch.arrived();
     return fed.consumed;
   }
 
@@ -353,7 +342,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Asks for another task if this one's node is silent. `pipe` follows if one accepts. */
   hedgeIfSilent(): void {
     if (this.#upstream?.isSilent?.() !== true) return;
-    this.watch?.checkLink();
+    this.watch.checkLink();
     if (this.#replay === undefined || !isSafe(this.head.method)) return;
     this.#isHedged = true;
     this.#owner.context.submit({ kind: "hedge", id: this.#id });
@@ -363,7 +352,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   abandon(): void {
     if (this.#over) return;
     if (this.status === 0) this.status = 499;
-    this.watch?.clientLeft();
+    this.watch.clientLeft();
     // A close would wait behind the part of the body that the task has not read.
     if (this.head.framing.kind !== "none") {
       this.#upstream?.listen(IGNORE_EVENTS);
@@ -509,10 +498,10 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (this.#responseBody !== undefined) return this.#abortResponse();
     const reused = this.#reused;
     if (reused === this.#upstream && reused?.isUnsent() === true) return this.#startAgain();
-    this.watch?.failed();
     if (this.#replay === undefined || !isIdempotent(this.head.method)) {
-      return this.#fail(502, "the task closed the connection before responding");
+      return this.#failByTask(502, "the task closed the connection before responding");
     }
+    this.watch.taskFailed();
     this.#leaveTask();
     this.#owner.context.submit({ kind: "lost", id: this.#id });
   }
@@ -533,20 +522,19 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   #acceptStatus(status: number): void {
     this.status = status;
-    this.watch?.responded(status);
-    this.watch = undefined;
+    this.watch.responded(status);
     if (this.#isHedged) this.#owner.context.submit({ kind: "cancel-hedge", id: this.#id });
   }
 
   #dropUpstream(): void {
     discard(this.#upstream);
     this.#upstream = undefined;
-    this.watch?.release();
-    this.watch = undefined;
+    this.watch.leaveTask();
   }
 
   #failByTask(status: number, message: string): void {
-    this.watch?.failed();
+    this.watch.taskFailed();
+    this.watch.unanswered();
     this.#fail(status, message);
   }
 
@@ -589,6 +577,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #finish(): void {
     this.#over = true;
     this.#dropUpstream();
+    this.watch.close();
     this.#attempts.abortAll();
     this.#buffer?.close();
     this.#ticket?.close();

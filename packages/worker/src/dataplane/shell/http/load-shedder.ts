@@ -2,6 +2,7 @@
 import type { Clock } from "@skein/common/io/clock";
 import type { RequestTarget } from "@skein/common/model/request-rules";
 import type { PoolMonitor } from "../../../pools/pool-monitor.ts";
+import type { PortRoute } from "../../balancer.ts";
 import { buildErrorResponse, type OwnResponse } from "../../http/http-rewrite.ts";
 import { RequestQueue } from "../../http/request-queue.ts";
 
@@ -26,7 +27,7 @@ export interface LoadShedderDeps {
   readonly clock: Clock;
   readonly monitor: PoolMonitor;
   /** The name of the service that a request is for. Empty if none matches. */
-  readonly findService: (port: number, target: RequestTarget) => string;
+  readonly findRoute: (port: number, target: RequestTarget) => PortRoute | undefined;
 }
 
 /** Only a request that must wait pays for the search of its service. */
@@ -50,7 +51,7 @@ export class LoadShedder {
   /** If true, the caller sheds the request itself, and saves the cost of parsing it. */
   shedsEarly(port: number, target: RequestTarget): boolean {
     const { used, limit } = this.#queue.places;
-    const sheds = used >= limit && this.#queue.maybeShed(this.#deps.findService(port, target));
+    const sheds = used >= limit && this.#queue.maybeShed(this.#findService(port, target));
     if (sheds) this.#sheds += 1;
     return sheds;
   }
@@ -59,7 +60,7 @@ export class LoadShedder {
     this.#openTurn();
     if (this.#queue.maybeStart()) return request.begin();
 
-    const service = this.#deps.findService(port, target);
+    const service = this.#findService(port, target);
     if (this.#queue.maybeShed(service)) this.#shed(request);
     else this.#queue.add(this.#deps.clock.now(), service, request);
   }
@@ -92,4 +93,8 @@ export class LoadShedder {
     if (this.#sheds > 0) this.#onShed(this.#sheds);
     this.#sheds = 0;
   };
+
+  #findService(port: number, target: RequestTarget): string {
+    return this.#deps.findRoute(port, target)?.serviceName ?? "";
+  }
 }

@@ -1,57 +1,135 @@
-/** Reports one request's outcome as evidence, unless the link to the task's node is at fault. */
+/**
+ * Reports one request as evidence: about each task that it is sent to, and once about its port or
+ * domain. A failure is no evidence if the link to the task's node is at fault.
+ */
 import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
-import type { RequestIdentity, WatchedRequest } from "../../http/request-evidence.ts";
+import type { RouteKey } from "../../balancer.ts";
+import type { EntryRequest } from "../../http/entry-evidence.ts";
+import type { RequestHead } from "../../http/http-head.ts";
+import { isWarmingUp, type WatchedRequest } from "../../http/request-evidence.ts";
 import type { IngressContext } from "../ingress-context.ts";
 import type { Conn } from "../sockets/conn.ts";
+import type { ConnectEffect } from "../upstream.ts";
 
 type TaskLink = Pick<Conn, "isSilent" | "checkAlive">;
 
+/** The request at one task. */
+interface Attempt {
+  readonly link: TaskLink;
+  readonly request: WatchedRequest;
+  hasLinkFailed: boolean;
+  hasClientLeft: boolean;
+}
+
 export class RequestWatch {
   readonly #context: IngressContext;
-  readonly #link: TaskLink;
-  readonly #request: WatchedRequest;
-  #hasLinkFailed = false;
-  #hasClientLeft = false;
+  readonly #head: RequestHead;
+  readonly #client: string;
+  #atEntry: EntryRequest | undefined;
+  /** Set while a task has the request and has not responded. */
+  #attempt: Attempt | undefined;
+  #isWhole = false;
+  /** The link of some attempt has failed. From then on, only a response counts for the entry. */
+  #isExcused = false;
 
-  constructor(context: IngressContext, link: TaskLink, identity: RequestIdentity) {
+  constructor(context: IngressContext, head: RequestHead, client: string) {
     this.#context = context;
-    this.#link = link;
-    this.#request = context.evidence.begin(context.now(), identity);
+    this.#head = head;
+    this.#client = client;
   }
 
-  sent(): void {
-    this.#context.evidence.sent(this.#context.now(), this.#request);
+  /** The node has admitted the request, and looks for a task. */
+  asked(route: RouteKey): void {
+    const { entries } = this.#context;
+    const now = this.#context.now();
+    this.#atEntry = entries.begin(now, route, this.#client, this.#head);
+    if (this.#isWhole && this.#atEntry) entries.sent(now, this.#atEntry);
+  }
+
+  /** The client has sent the whole request. Before this, no wait is held against anyone. */
+  arrived(): void {
+    const { evidence, entries, now } = this.#context;
+    this.#isWhole = true;
+    if (this.#attempt) evidence.sent(now(), this.#attempt.request);
+    if (this.#atEntry && !this.#isExcused) entries.sent(now(), this.#atEntry);
+  }
+
+  /** A task has accepted the request. */
+  accepted(link: TaskLink, { service, taskId: task }: ConnectEffect): void {
+    const { evidence } = this.#context;
+    const { method, target } = this.#head;
+    const now = this.#context.now();
+    const request = evidence.begin(now, { service, task, client: this.#client, method, target });
+    this.#attempt = { link, request, hasLinkFailed: false, hasClientLeft: false };
+    if (this.#isWhole) evidence.sent(now, request);
   }
 
   responded(status: number): void {
-    this.#context.evidence.responded(this.#context.now(), this.#request, status);
+    const request = this.#attempt?.request;
+    if (request === undefined) return;
+
+    const { evidence, entries } = this.#context;
+    const now = this.#context.now();
+    evidence.responded(now, request, status);
+    if (this.#atEntry) {
+      entries.responded(now, this.#atEntry, status, isWarmingUp(now, request, status));
+    }
+    this.#attempt = undefined;
+    this.#atEntry = undefined;
   }
 
-  failed(): void {
-    if (this.checkLink()) this.#context.evidence.failed(this.#context.now(), this.#request);
+  /** Another task may still answer the request. */
+  taskFailed(): void {
+    const { evidence, now } = this.#context;
+    if (this.#attempt && this.checkLink()) evidence.failed(now(), this.#attempt.request);
+  }
+
+  /** The client gets an error, because no task has answered. */
+  unanswered(): void {
+    const { entries, now } = this.#context;
+    if (this.#atEntry && !this.#isExcused) entries.failed(now(), this.#atEntry);
   }
 
   /** A client may give up before a lost node counts as silent, so the node must answer a ping. */
   clientLeft(): void {
-    if (this.#hasClientLeft || !this.checkLink()) return;
-    this.#hasClientLeft = true;
+    const attempt = this.#attempt;
+    if (attempt?.hasClientLeft === true || !this.checkLink()) return;
+    if (attempt) attempt.hasClientLeft = true;
 
-    const { evidence, now } = this.#context;
+    const { evidence, entries, now } = this.#context;
+    const atEntry = this.#isExcused ? undefined : this.#atEntry;
     const leftAt = now();
-    if (this.#link.checkAlive === undefined) return evidence.clientLeft(leftAt, this.#request);
-    this.#link.checkAlive(() => {
-      if (now() - leftAt < CONNECT_TIMEOUT_MS) evidence.clientLeft(leftAt, this.#request);
-    });
+    const report = (): void => {
+      if (now() - leftAt >= CONNECT_TIMEOUT_MS) return;
+      if (attempt) evidence.clientLeft(leftAt, attempt.request);
+      if (atEntry) entries.clientLeft(leftAt, atEntry);
+    };
+    if (attempt?.link.checkAlive === undefined) report();
+    else attempt.link.checkAlive(report);
   }
 
   /** Returns false once the task's node has been silent. The wait then is no evidence. */
   checkLink(): boolean {
-    this.#hasLinkFailed ||= this.#link.isSilent?.() === true;
-    if (this.#hasLinkFailed) this.release();
-    return !this.#hasLinkFailed;
+    const attempt = this.#attempt;
+    if (attempt === undefined) return true;
+    attempt.hasLinkFailed ||= attempt.link.isSilent?.() === true;
+    if (!attempt.hasLinkFailed) return true;
+
+    this.#isExcused = true;
+    this.#context.evidence.release(attempt.request);
+    if (this.#atEntry) this.#context.entries.release(this.#atEntry);
+    return false;
   }
 
-  release(): void {
-    this.#context.evidence.release(this.#request);
+  /** The request no longer waits for its task. */
+  leaveTask(): void {
+    if (this.#attempt) this.#context.evidence.release(this.#attempt.request);
+    this.#attempt = undefined;
+  }
+
+  close(): void {
+    this.leaveTask();
+    if (this.#atEntry) this.#context.entries.release(this.#atEntry);
+    this.#atEntry = undefined;
   }
 }
