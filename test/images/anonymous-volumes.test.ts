@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listAt, textAt } from "@skein/cli/api/json-path";
+import { listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { containerId } from "@skein/common/api/container";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -100,6 +100,34 @@ describe("an image's VOLUME", function () {
     );
     // The task in between had only the image's files.
     expect(await listCopies("db")).to.deep.equal([]);
+  });
+
+  it("counts as changed by a version's program, not by its fill or the old version", async () => {
+    const inspect = async () => (await cluster.request("GET /services/app")).body;
+    const check = async (index: number): Promise<string> => {
+      const query = `service=${textAt(await inspect(), "ID")}&index=${index}`;
+      const path = `/skein/v1/machines/${cluster.nodes()[0]?.id}/volume-changes?${query}`;
+      return textAt((await cluster.request(`GET ${path}`)).body, "state");
+    };
+    const waitForCrashes = (count: number) =>
+      until(DEADLINE_MS, `${count} crashes`, async () => {
+        return (await skein("service logs app")).split("crash").length > count;
+      });
+    const old = "trap 'echo 1 >/data/last; exit' TERM; sleep 600 & wait";
+    const mount = "--mount src=old,dst=/data --constraint node.role==manager";
+    await create("app", ` ${mount} --stop-grace-period 5s`, old);
+    const index = numberAt(await inspect(), "Version", "Index") + 1;
+    expect(await check(index)).to.equal("unused");
+
+    const update = "service update -d --update-failure-action continue app";
+    const mounts = "--mount-add src=old,dst=/old --mount-add src=filled,dst=/data";
+    await skein(`${update} ${mounts} --mount-add src=empty,dst=/tmp --args`, "sh -c 'echo crash'");
+    await waitForCrashes(2);
+    expect(await check(index)).to.equal("untouched");
+
+    await skein(`${update} --args`, "sh -c '[ -s /old/last ] && : >/old/last'");
+    await until(DEADLINE_MS, "the change is seen", async () => (await check(index)) === "changed");
+    await skein("service rm app");
   });
 });
 

@@ -66,6 +66,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "GET /skein/v1/machines/{id}": [200, node],
   "POST /skein/v1/machines/{id}/upgrade": [404, { ...missing, body: {} }],
   "POST /skein/v1/machines/{id}/evict": [200, node],
+  "GET /skein/v1/machines/{id}/volume-changes": [200, { ...node, query: "service=web&index=1" }],
   "POST /skein/v1/images/evict": [200],
   "POST /skein/v1/machines/{id}/prune": [200, { ...node, query: "dry-run=1" }],
   "GET /skein/v1/explain/{name}": [200, { id: "web" }],

@@ -17,6 +17,7 @@ import { pathCheckSchema } from "./path-check.ts";
 import type { Endpoint } from "./routes.ts";
 import * as skein from "./skein-responses.ts";
 import { statusResponseSchema } from "./status-response.ts";
+import { volumeChangesSchema } from "./volume-changes.ts";
 import { volumeListSchema } from "./volume-responses.ts";
 import * as sets from "./volume-set-responses.ts";
 
@@ -56,6 +57,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/recording": skein.nodeRecordingSchema,
   "GET /skein/v1/recording/store": v.object({ history: v.exactOptional(v.string()) }),
   "GET /skein/v1/package": v.object({ sha256: v.string() }),
+  "GET /skein/v1/machines/{id}/volume-changes": volumeChangesSchema,
   "GET /skein/v1/explain/{name}": skein.explainResponseSchema,
   "POST /skein/v1/plan": skein.servicePlanSchema,
   "GET /skein/v1/history/{id}": v.array(skein.serviceVersionSchema),

@@ -45,6 +45,7 @@ const TABLE = [
   ["POST", "/skein/v1/machines/{id}/upgrade", "machine-upgrade", "here"],
   ["POST", "/skein/v1/machines/{id}/prune", "machine-prune", "here"],
   ["POST", "/skein/v1/machines/{id}/evict", "machine-evict", "here"],
+  ["GET", "/skein/v1/machines/{id}/volume-changes", "machine-volume-changes", "here"],
   ["GET", "/skein/v1/explain/{name}", "skein-explain", "cluster"],
   ["POST", "/skein/v1/plan", "skein-plan", "cluster"],
   ["GET", "/skein/v1/history/{id}", "skein-history", "cluster"],

@@ -42,6 +42,13 @@ export function isWritableBind({ kind, source, readOnly }: Mount): boolean {
   return kind === "bind" && !readOnly && !isSpecial;
 }
 
+/** Whether a task can leave files there that the next task finds. */
+export function isLastingAndWritable(mount: Mount): boolean {
+  const { kind, source, readOnly, storage } = mount;
+  if (kind !== "volume") return isWritableBind(mount);
+  return source !== "" && readOnly !== true && storage !== "memory";
+}
+
 /** Listed in a node's `namespaces` if its worker knows what `isExtendedMount` looks for. */
 export const EXTENDED_MOUNTS_CAPABILITY = "extended-mounts";
 

@@ -58,6 +58,8 @@ export const assignmentSchema = v.object({
   desired: desiredStateSchema,
   /** The store's index when the leader sent this. An older replica may not know the task yet. */
   index: v.exactOptional(count),
+  /** See `Task.taskIndex`. Sent with a writable volume or bind mount, but not up to 0.15.0. */
+  taskIndex: v.exactOptional(count),
   /** The agent reports a running task that fails its health check, and the leader may stop it. */
   reportsUnhealthy: v.exactOptional(v.literal(true)),
   /** Replaces the spec's stop grace period, when the service has been given a longer one since. */
@@ -261,6 +263,8 @@ export const toWorkerSchema = variant("kind", [
     session: id<SessionId>(),
     heartbeatMs: count,
     managers: strings,
+    /** The store's index. Leaders up to 0.15.0 do not send it. */
+    index: v.exactOptional(count),
     /** How many attachments the store has for the node. Absent if the leader supports none. */
     attachments: v.exactOptional(count),
     /** The leader serves the calls of volume-messages.ts. */

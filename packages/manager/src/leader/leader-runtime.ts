@@ -289,8 +289,9 @@ export class LeaderRuntime {
       return this.#tables.encode(message, worker);
     }
     if (message.kind === "welcome") {
-      const attachments = this.#options.view.nodes.get(worker.nodeId)?.attachments?.length ?? 0;
-      return encode({ ...message, attachments, volumes: true, volumeJobs: true });
+      const { nodes, index } = this.#options.view;
+      const attachments = nodes.get(worker.nodeId)?.attachments?.length ?? 0;
+      return encode({ ...message, index, attachments, volumes: true, volumeJobs: true });
     }
     if (message.kind === "heartbeat" && message.reconnectSpreadMs !== undefined) {
       const successor = this.#findSuccessor();

@@ -132,6 +132,9 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   #hasLeft = false;
   /** The agent's latest dial, until `openSession` is called. */
   #heldDial: (() => void) | undefined;
+  #firstIndex: number | undefined;
+  /** The store's index at this process's first session. Earlier ones knew no later version. */
+  readonly firstIndex = () => this.#firstIndex;
   /** True while the task database waits for disk space. */
   readonly cannotWrite = () => this.#database?.isBehind() === true;
   /** Makes the health path answer 503. Returns how long to wait before `leave`. */
@@ -436,7 +439,10 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
 
   #submit(input: AgentInput): void {
     this.#driver.submit(input);
-    if (input.kind === "received" && input.message.kind === "welcome") this.#gate.sessionBegan();
+    if (input.kind === "received" && input.message.kind === "welcome") {
+      this.#firstIndex ??= input.message.index;
+      this.#gate.sessionBegan();
+    }
     if (input.kind === "received" && input.message.kind === "file")
       this.#restarts.keep([input.message]);
   }

@@ -37,7 +37,13 @@ import type { ContainerDeps, LocalContainer } from "./deps.ts";
 import { ContainerEvents } from "./events.ts";
 import * as exec from "./exec/exec.ts";
 import { ExecRegistry, execToEngine } from "./exec/registry.ts";
-import { evictOnMachine, inspectMachine, pruneMachine, upgradeMachine } from "./machine.ts";
+import {
+  evictOnMachine,
+  inspectMachine,
+  pruneMachine,
+  serveVolumeChanges,
+  upgradeMachine,
+} from "./machine.ts";
 import * as networks from "./networks.ts";
 import { checkPaths } from "./path-check.ts";
 import * as volumes from "./volumes.ts";
@@ -94,6 +100,7 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
   "machine-upgrade": upgradeMachine,
   "machine-evict": evictOnMachine,
   "machine-prune": pruneMachine,
+  "machine-volume-changes": serveVolumeChanges,
   "path-check": checkPaths,
   "skein-gossip": (deps) => json(deps.gossip()),
   "skein-audit": (deps, { query }) =>

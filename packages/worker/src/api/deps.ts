@@ -23,6 +23,7 @@ import { type AnonymousCopies } from "../engine/volumes/anonymous-copies.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
 import type { StandaloneRuntime } from "../standalone/runtime.ts";
+import type { VolumeChangeTracker } from "./volume-changes.ts";
 
 export interface ContainerDeps {
   readonly config: Pick<NodeConfig, "name" | "nodeId"> & Partial<Pick<NodeConfig, "local">>;
@@ -46,6 +47,8 @@ export interface ContainerDeps {
   readonly anonymousCopies?: AnonymousCopies;
   /** Absent outside a cluster. */
   readonly volumeReporter?: Worker["volumeReporter"];
+  /** Absent outside a cluster. */
+  readonly volumeChanges?: VolumeChangeTracker;
   /** Absent outside a cluster. */
   readonly readStandby?: (id: string, use: (directory: string) => Promise<void>) => Promise<void>;
   readonly engine: StandaloneRuntime["engine"];

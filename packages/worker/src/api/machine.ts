@@ -16,6 +16,7 @@ import {
   type Reply,
   SENT_REPLY,
   sendReply,
+  typedJson,
 } from "@skein/common/system/http/reply";
 import type { RouteRequest } from "@skein/common/system/http/router";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
@@ -76,6 +77,21 @@ export async function evictOnMachine(deps: ContainerDeps, request: RouteRequest)
   requireOwnMachine(deps, request);
   await makeRoom(parseEvictionRequest(request.query));
   return json({});
+}
+
+export async function serveVolumeChanges(
+  deps: ContainerDeps,
+  request: RouteRequest,
+): Promise<Reply> {
+  requireOwnMachine(deps, request);
+  const [service, index] = [request.query.get("service"), request.query.get("index") ?? ""];
+  if (!service || !/^\d{1,15}$/.test(index)) {
+    const reason = "service must be a service's id, and index a number";
+    return errorReply(400, "bad-request", `Cannot check the volumes: ${reason}`);
+  }
+
+  const state = (await deps.volumeChanges?.check(service, Number(index))) ?? "unknown";
+  return typedJson<"GET /skein/v1/machines/{id}/volume-changes">({ state });
 }
 
 export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {

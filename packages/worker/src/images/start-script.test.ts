@@ -59,6 +59,10 @@ describe("the fill of an empty volume", () => {
     fs.chmodSync(data, 0o2775);
     expect(fill("sync() { exit 9; }")).to.equal(0);
     expectImageFiles();
+
+    const readCtime = () => fs.statSync(data, { bigint: true }).ctimeNs;
+    const before = readCtime();
+    expect([fill(), readCtime()], "the next start").to.deep.equal([0, before]);
   });
 
   for (const [name, replacement] of Object.entries(INTERRUPTIONS)) {

@@ -19,6 +19,7 @@ import { ContainerApi } from "../api/container-api.ts";
 import { readMachineInfo } from "../api/machine.ts";
 import { createApiTunnel } from "../api/tunnel.ts";
 import { watchUnnamedMounts } from "../api/unnamed-mounts.ts";
+import { VolumeChangeTracker } from "../api/volume-changes.ts";
 import { withBundleFetching } from "../bundles/fetching-engine.ts";
 import { connectToNetworkPlane } from "../planes/networked-engine.ts";
 import type { OverlayAttachments } from "../standalone/overlays.ts";
@@ -287,6 +288,7 @@ function createApi(context: NodeContext, parts: ApiParts, { leave, bug }: Worker
     volumes: runtime.base.volumes,
     anonymousCopies: runtime.anonymousCopies,
     volumeReporter: worker.volumeReporter,
+    volumeChanges: new VolumeChangeTracker({ ...runtime.base, engine: runtime.engine, worker }),
     readStandby: parts.jobs.readStandby,
     machine: () =>
       readMachineInfo(config, runtime.cgroups, stateDir, {

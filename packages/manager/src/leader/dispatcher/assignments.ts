@@ -17,6 +17,7 @@
  */
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
+import { isLastingAndWritable } from "@skein/common/model/mount";
 import type { AttachedNetwork, NetworkAddress } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
@@ -283,6 +284,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     ...(hasFeature(view.cluster, "fallbacks") ? { reportsUnhealthy: true } : {}),
     restartable: task.iteration === undefined,
     ...(listTaskSets(view, task).some(mayChangeOwner) && { hasStandby: true }),
+    ...(spec.process.mounts?.some(isLastingAndWritable) && { taskIndex: task.taskIndex }),
     ...(mayUseReserve(view, task) && { mayUseReserve: true }),
     // Without an address, a worker of any release runs the task in the node's network.
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),

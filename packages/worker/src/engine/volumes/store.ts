@@ -315,8 +315,10 @@ async function isUnclaimed(path: string, { group }: VolumeOwner): Promise<boolea
 /** Sets the owner, if we are root. New files in a shared volume inherit its group. */
 export async function chownVolume(path: string, { uid, gid, group }: VolumeOwner): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  await fs.chown(path, uid, group ?? gid);
-  if (group !== undefined) await fs.chmod(path, 0o2775);
+  // A call that changes nothing would still set the ctime, and pass for a task's write.
+  const now = await fs.stat(path);
+  if (now.uid !== uid || now.gid !== (group ?? gid)) await fs.chown(path, uid, group ?? gid);
+  if (group !== undefined && (now.mode & 0o7777) !== 0o2775) await fs.chmod(path, 0o2775);
 }
 
 /** Puts back a volume whose replacement was cut short, before a task can create an empty one. */

@@ -4,6 +4,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "@skein/common/error-message";
+import { EXACT_CTIME_TYPES } from "@skein/common/system/fs/tree-changes";
 import { withHandle } from "./handles.ts";
 
 /** The longest wait for the next timestamp. Some file systems count in seconds. */
@@ -19,9 +20,6 @@ const MAPPER = `my ($map, $read, $path) = @ARGV;
 open(my $file, "+<", $path) or exit 1;
 my $at = syscall(0 + $map, 0, 4096, 3, 1, fileno($file), 0);
 syswrite(STDOUT, ".") while syscall(0 + $read, 0, $at, 1) == 1;`;
-
-/** The `statfs` types of ext4, XFS and Btrfs, which count as passed where Perl is missing. */
-const KNOWN_TYPES = new Set([0xef53, 0x58465342, 0x9123683e]);
 
 /** The ctime that a change gets now. It has the file system's own clock and precision. */
 export function readFileSystemTime(directory: string): number {
@@ -40,8 +38,10 @@ export async function findTimestampFault(directory: string): Promise<string | un
     fd = fs.openSync(path, "r");
     const write = async (): Promise<void> => fs.writeFileSync(path, "x", { flag: "r+" });
     if (!(await changesTime(directory, fd, write))) return "its timestamps do not show each write";
+    // Perl may be missing.
     const passes =
-      (await testMapping(directory, path, fd)) ?? KNOWN_TYPES.has(fs.statfsSync(directory).type);
+      (await testMapping(directory, path, fd)) ??
+      EXACT_CTIME_TYPES.has(fs.statfsSync(directory).type);
     return passes ? undefined : "its timestamps may not show writes through a memory mapping";
   } catch (error) {
     return `its timestamps could not be tested: ${errorMessage(error)}`;
