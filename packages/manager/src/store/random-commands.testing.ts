@@ -19,6 +19,7 @@ import { DESIRED_STATES, TASK_STATES, type TaskState } from "@skein/common/model
 import type { Command, CommandEnvelope, CommandOf } from "./command.ts";
 import { requiredCommandVersion } from "./command-version.ts";
 import { MORE_MAKERS } from "./random-bundles.testing.ts";
+import { drawDeploymentCommand } from "./random-deployments.testing.ts";
 import { DOMAIN_MAKERS } from "./random-domains.testing.ts";
 import type { Draw } from "./random-draw.testing.ts";
 import { FALLBACK_MAKERS } from "./random-fallbacks.testing.ts";
@@ -313,28 +314,8 @@ function writeStack(view: ClusterView, draw: Draw): CommandOf<"write-stack"> {
   };
 }
 
-/** Starts a release, or ends the one that runs. Another service's ports make a step fail. */
 function endRelease(view: ClusterView, draw: Draw): Command {
-  const { a, b, flag } = draw;
-  const write = writeStack(view, draw);
-  if (!hasFeature(view.cluster, "releaseOutcomes")) return write;
-  const services = view.services.list().slice(0, 2);
-  const stack = view.stacks.list().find((row) => row.revisions.at(-1)?.outcome === "deploying");
-  if (stack === undefined) {
-    const changes = services.map(({ spec }) => {
-      return { name: spec.name, returns: flag, ...(b % 4 === 0 && { index: a, before: spec }) };
-    });
-    return { ...write, changes, steps: write.steps.slice(0, b % 2) };
-  }
-
-  const end = { kind: "end-release", stackId: stack.id, version: stack.version } as const;
-  if (b % 3 === 0 || stack.revisions.length === 1) return { ...end, steps: [] };
-  const undo = services.map(({ spec }) => ({ service: spec.name, action: "returned" }) as const);
-  const steps = services.map(({ id, version, spec: own }): StackStep => {
-    const spec = { ...own, ports: services[a % 2]?.spec.ports ?? [] };
-    return { kind: "update-service", serviceId: id, version, spec, rollback: false, undoes: {} };
-  });
-  return { ...end, failure: { service: "web", reason: "exit 1", undo }, steps };
+  return drawDeploymentCommand(view, draw, writeStack(view, draw));
 }
 
 function unregisterManager(view: ClusterView, draw: Draw): Command {

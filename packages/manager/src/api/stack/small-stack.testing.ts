@@ -1,6 +1,7 @@
 /** A test fixture: the stack `s`, on the planner, the store and all controllers. */
 import { must } from "@skein/common/assert";
 import type { YamlTree } from "@skein/common/compose/tree";
+import type { SiteEntry } from "@skein/common/model/site";
 import type { StackRevision } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { fail } from "@skein/common/result";
@@ -28,6 +29,9 @@ export function shop(release: number, web: object = {}, condition = "none"): Ser
 }
 
 export class SmallStack extends SmallCluster {
+  /** Stands in for the measurement before a deployment. */
+  siteEntries: readonly SiteEntry[] = [];
+
   constructor(historyLimit = 5, version = COMMAND_VERSION) {
     super(historyLimit, version);
     this.apply({ kind: "raise-version", version });
@@ -36,7 +40,8 @@ export class SmallStack extends SmallCluster {
 
   deploy(services: Services, more: object = {}): StackDeployment {
     const compose = { services, ...more } as YamlTree;
-    return this.#write({ name: "s", compose, contents: undefined, note: "" });
+    const { siteEntries } = this;
+    return this.#write({ name: "s", compose, contents: undefined, note: "", siteEntries });
   }
   rollBack(to?: number): StackDeployment {
     const request = buildRollbackRequest(must(this.view.stacks.list()[0], "stack"), to?.toString());

@@ -72,7 +72,8 @@ export function decideRollback(
   else if (!hasSiteFailed) keptFor = explainKeptStack(state, failure);
 
   const facts = { state, failure, hasSiteFailed, keptFor };
-  const services = new Map(state.services.map((row) => [row, decideService(facts, row)]));
+  const rows = [...state.services, ...state.leaving];
+  const services = new Map(rows.map((row) => [row, decideService(facts, row)]));
   return { hasSiteFailed, keptFor, services: keepWhatMayBeNeeded(failure, services) };
 }
 
@@ -159,7 +160,7 @@ function decideService(facts: Facts, row: ServiceProgress): ServiceDecision {
 
   const isStillHeld = service.held !== undefined && !change.isInherited;
   if (isStillHeld) {
-    const finishes = isSound && !needsFailed && keptFor !== undefined;
+    const finishes = isSound && row.isAdvancing && !needsFailed && keptFor !== undefined;
     return finishes ? { kind: "keep", reason: keptFor, finishes } : { kind: "discard" };
   }
 

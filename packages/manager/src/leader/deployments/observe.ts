@@ -18,7 +18,7 @@ const MISCONFIGURED_MS_MAX = 10_000;
 
 export type ObserverContext = Pick<ControllerContext, "view" | "now" | "leaderSince">;
 
-/** A service that the deployment added or changed. */
+/** A service that the deployment adds, changes or removes. */
 export interface ServiceProgress {
   readonly change: DeploymentChange;
   readonly service: Service;
@@ -34,6 +34,8 @@ export interface DeploymentState extends ObserverContext {
   readonly stack: Stack;
   readonly deployment: Deployment;
   readonly services: readonly ServiceProgress[];
+  /** The services that the file lacks. They are removed only once the deployment has succeeded. */
+  readonly leaving: readonly ServiceProgress[];
 }
 
 /** Undefined if nothing is left to decide about the stack's last deployment. */
@@ -45,12 +47,13 @@ export function observeDeployment(
   const isOver = revisions.at(-1)?.outcome === "returned" && deployment?.rollback === undefined;
   if (deployment === undefined || isOver) return undefined;
 
-  const services = deployment.changes.flatMap((change) => {
+  const all = deployment.changes.flatMap((change) => {
     const service = findChangedService(view, stack, change);
-    if (service === undefined || change.spec === undefined) return [];
-    return readProgress({ view, now }, deployment, change, service);
+    return service ? readProgress({ view, now }, deployment, change, service) : [];
   });
-  return { view, now, leaderSince, stack, deployment, services };
+  const services = all.filter(({ change }) => change.spec !== undefined);
+  const leaving = all.filter(({ change }) => change.spec === undefined);
+  return { view, now, leaderSince, stack, deployment, services, leaving };
 }
 
 function readProgress(
@@ -60,7 +63,8 @@ function readProgress(
   service: Service,
 ): ServiceProgress {
   const rollout = getRollout(view, service, now);
-  const isAdvancing = rollback?.finishing.includes(change.name) ?? true;
+  const isAdvancing =
+    change.spec !== undefined && (rollback?.finishing.includes(change.name) ?? true);
   // A lost node says nothing about the new version.
   const rollsBack = change.returns && rollout.cause !== "node-down";
   const tasks = view.tasksOfService(service.id);

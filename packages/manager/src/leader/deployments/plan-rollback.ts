@@ -14,13 +14,7 @@ import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
 import { addTallies, NO_EVIDENCE } from "../orchestrator/trial-evidence.ts";
-import {
-  findChangedService,
-  findSpecBefore,
-  isPublished,
-  isReplacedBy,
-  runsOnce,
-} from "./changes.ts";
+import { findSpecBefore, isPublished, isReplacedBy, runsOnce } from "./changes.ts";
 import {
   decideRollback,
   isStaying,
@@ -64,10 +58,9 @@ export function planRollback(
     return { steps, row: { service: change.name, ...row } };
   });
 
-  const finishing = [...decision.services].flatMap(([{ change }, row]) =>
-    row.kind === "keep" && row.finishes && !findFinal(change.name) ? change.name : [],
+  const finishing = [...decision.services].flatMap(([{ change, isAdvancing }, row]) =>
+    isAdvancing && row.kind === "keep" && row.finishes ? change.name : [],
   );
-  // Errors of the site on a mix of versions say nothing more about the new one.
   const hasSiteFailed = deployment.rollback?.hasSiteFailed === true || decision.hasSiteFailed;
   return {
     failure: { ...failure, undo: plans.map(({ row }) => row) },
@@ -78,13 +71,9 @@ export function planRollback(
 }
 
 function planChange(context: PlanContext, change: DeploymentChange): Undo {
-  const { state, decision } = context;
-  for (const [row, decided] of decision.services) {
+  for (const [row, decided] of context.decision.services) {
     if (row.change === change) return planService(context, row, decided);
   }
-
-  const waitsForRemoval = findChangedService(state.view, state.stack, change);
-  if (waitsForRemoval) return { action: "returned", steps: discardHeld(waitsForRemoval) };
   return planRemoved(context, change);
 }
 
@@ -108,7 +97,7 @@ function planService(context: PlanContext, row: ServiceProgress, decided: Servic
         ...stay(decided.reason),
         isKept: true,
         ...marks,
-        steps: decided.finishes ? [] : stop,
+        steps: decided.finishes && row.isAdvancing ? [] : stop,
       };
     case "blocked": {
       const written = decided.hasWritten && { hasWritten: decided.hasWritten };
