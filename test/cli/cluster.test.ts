@@ -319,15 +319,15 @@ describe("a local cluster", function () {
     expect(await skein(["rm", "nobody", "talks"])).to.include({ code: 1, out: "talks\n" });
   });
 
-  it("rolls out a changed file with --watch, and follows a link to the next release", async () => {
+  it("rolls out a changed file with --watch, and follows a link to the next version", async () => {
     const current = join(shell.home, "current");
-    const release = (word: string): void => {
+    const publish = (word: string): void => {
       mkdirSync(join(shell.home, word));
       writeFileSync(join(shell.home, word, "word"), `${word}\n`);
       rmSync(current, { force: true });
       symlinkSync(word, current);
     };
-    release("first");
+    publish("first");
     const run = ["run", "--watch", "--name", "edited", "--user", String(process.getuid?.())];
     const program = [...SHORT_MONITOR, "--", "sh", "-c", "cat word; exec sleep 100"];
     const command = [process.execPath, SKEIN, "--state-dir", stateDir, ...run, ...program];
@@ -342,7 +342,7 @@ describe("a local cluster", function () {
       watching.kill("SIGINT");
       await over;
     }
-    release("second");
+    publish("second");
     await done(["restart", "edited"]);
     await shows(/second/, ["logs", "edited"]);
     await remove("edited");
@@ -363,24 +363,24 @@ describe("a local cluster", function () {
     await remove("nightly");
   });
 
-  it("holds a release whose migration fails, and rolls it back", async function () {
+  it("holds a deployment whose migration fails, and rolls it back", async function () {
     this.timeout(180_000);
     const file = join(makeDirectory(shell.home, "gated"), "compose.json");
-    const deploy = (release: string) => {
+    const deploy = (version: string) => {
       const common = {
         image: "host",
         working_dir: "/",
-        environment: { RELEASE: release },
+        environment: { VERSION: version },
         secrets: ["key"],
       };
       const migrate = {
         ...common,
-        command: ["sh", "-c", `echo schema ${release}; test ${release} = 1`],
+        command: ["sh", "-c", `echo schema ${version}; test ${version} = 1`],
         deploy: { mode: "replicated-job", restart_policy: { condition: "none" } },
       };
       const depends_on = { migrate: { condition: "service_completed_successfully" } };
       const web = { ...common, command: "sleep 600", depends_on };
-      const secrets = { key: { content: `key-${release}` } };
+      const secrets = { key: { content: `key-${version}` } };
       writeFileSync(file, JSON.stringify({ services: { migrate, web }, secrets }));
       return skein(["stack", "deploy", "-c", file, "gated"]);
     };
@@ -392,7 +392,7 @@ describe("a local cluster", function () {
       .to.include("  schema 2\n")
       .and.include("previous version of gated_web keeps");
     expect(await done(["stack", "diff", "gated"])).to.include("~ secret key changed");
-    const script = 'echo "$RELEASE $(cat "$SKEIN_SECRETS_DIR/key")"; echo note >&2; exit 7';
+    const script = 'echo "$VERSION $(cat "$SKEIN_SECRETS_DIR/key")"; echo note >&2; exit 7';
     const once = await skein(["service", "run", "gated_web", "--", "sh", "-c", script]);
     expect([once.code, once.out, once.err]).to.deep.equal([7, "1 key-1\n", "note\n"]);
     expect(await done(["stack", "rollback", "gated"])).to.include(

@@ -106,7 +106,7 @@ describe("a command that waits for a rollout", function () {
     expect((await first).code, (await first).err).to.equal(0);
   });
 
-  it("reports the return of a failed release, and a rollback then goes no further", async () => {
+  it("reports an automatic rollback, and a rollback then goes no further", async () => {
     const quick = "deploy: {update_config: {monitor: 1ms}, rollback_config: {monitor: 1ms}}";
     const file = (web: string, worker: string) =>
       `web: {image: host, command: [run, ${web}], ${quick}}, ` +
@@ -114,15 +114,15 @@ describe("a command that waits for a rollout", function () {
     await deploy("app", file("a", "run"));
     const { code, err } = await deploy("app", file("b", "crash"));
     expect(err).to.match(/Cannot run service app_worker: .*exit \(1\)/);
-    expect(err).to.include("returned to revision 1:\n  app_web is back at revision 1\n");
+    expect(err).to.include("app was rolled back:\n  app_web is back on its previous version\n");
     expect(err).to.match(/in app-\d+\.yml, and run skein stack deploy again\.\n$/);
     expect(code).to.equal(1);
 
     const rollback = await skein("stack rollback app");
-    expect(rollback.err).to.include("has already returned to revision 1");
+    expect(rollback.err).to.match(/already .* revision 1/);
     expect(rollback.code).to.equal(0);
     const { out } = await skein("stack history app");
-    expect(out).to.match(/\n2 .* failed \(app_worker\)\n1 .* succeeded\n/);
+    expect(out).to.match(/automatic rollback\n2 .* failed \(app_worker\)\n1 .* succeeded\n/);
     const refused = await deploy(
       "app",
       "web: {image: host, command: [run], deploy: {mode: global}}",

@@ -1,4 +1,4 @@
-/** A trial with real requests. test/production/bad-releases.test.ts has every kind of failure. */
+/** A trial with real requests. test/production/bad-deployments.test.ts has every kind of failure. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startCluster } from "@skein/cli/library";
@@ -13,11 +13,11 @@ describe("a deployment with a trial", () => {
   let cluster: TestCluster;
   let url = "";
 
-  function deploy(version: number, monitor: string, release: Release = {}) {
+  function deploy(version: number, monitor: string, faults: Release = {}) {
     const web = {
       image: "host",
       command: ["node", join(shell.home, "app.cjs"), "web"],
-      environment: { RELEASE: JSON.stringify({ version, ...release }) },
+      environment: { RELEASE: JSON.stringify({ version, ...faults }) },
       ports: ["3000"],
       deploy: { update_config: { order: "start-first", monitor } },
     };

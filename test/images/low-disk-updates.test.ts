@@ -113,7 +113,7 @@ describe("updates on a nearly full disk", function () {
     expect(await read("app_db.1")).to.equal("1");
   });
 
-  it("runs a release and its migration on the node that has room", async () => {
+  it("runs a deployment and its migration on the node that has room", async () => {
     const settings = { mode: "replicated-job", replicas: 2, restart_policy: { condition: "none" } };
     const migrate = { image: "app:3", command: ["true"], deploy: settings };
     const { code, err } = await deploy("3", [], { migrate });

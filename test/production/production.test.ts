@@ -154,13 +154,13 @@ describe("running an app in production", function () {
     expect(responses).to.deep.equal(["200 version 1, 1 orders"]);
   });
 
-  it("keeps the old version after a failed migration, and releases the fix", async () => {
-    const [deploy, rollback] = readBlocks("Release a new version");
+  it("keeps the old version after a failed migration, and deploys the fix", async () => {
+    const [deploy, rollback] = readBlocks("Deploy a new version");
     materials.writeApp(site.app, 2, "ALTER TABLE odrers ADD note text");
     const before = await responsesDuring(async () => {
       const failure = await laptop(`! ${deploy}`);
       expect(failure).to.include('relation "odrers" does not exist');
-      expect(failure).to.include("Stack shop has returned to revision");
+      expect(failure).to.include("Stack shop was rolled back");
       await laptop(rollback);
     });
     expect(before).to.deep.equal(["200 version 1, 1 orders"]);

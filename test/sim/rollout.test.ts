@@ -1,4 +1,4 @@
-/** Good and crashing releases of every service mode, with and without faults (R1, R2). */
+/** Good and crashing updates of every service mode, with and without faults (R1, R2). */
 import { must } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceMode, ServiceSpec, UpdateConfig } from "@skein/common/model/service";
@@ -24,7 +24,7 @@ function drawMode(name: (typeof MODES)[number], random: SimRandom): ServiceMode 
   return { kind: name, completions: random.between(1, 3), concurrent: random.between(1, 2) };
 }
 
-/** One release in four keeps the program, and changes only the other settings. */
+/** One update in four keeps the program, and changes only the other settings. */
 function drawSpec(
   name: (typeof MODES)[number],
   { round, before }: { readonly round: number; readonly before: ServiceSpec | undefined },

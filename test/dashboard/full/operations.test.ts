@@ -175,7 +175,7 @@ describe("dashboard: daily work on a remote cluster", function () {
     await page.getByText(`DB_PASSWORD=${PASSWORD}-two`).waitFor();
   });
 
-  it("rolls back a release", async () => {
+  it("rolls back a deployment", async () => {
     await open("Services", "Stack shop");
     await confirm("Roll back");
     await rows("Revisions", /^3.*rolled back to 1/).waitFor();

@@ -2,10 +2,10 @@
 import { AssertionError } from "chai";
 import { until, WaitTimeoutError } from "../../support/wait.ts";
 import { ALL, DEADLINE_MS, type Site } from "../site.ts";
+import { getArrivalsFile } from "./deployment.ts";
 import * as outages from "./outages.ts";
 import { Posts } from "./posts.ts";
 import { readNumbers, readRows } from "./probes.ts";
-import { getArrivalsFile } from "./release.ts";
 import { Sockets } from "./sockets.ts";
 import { StatusChecks } from "./status.ts";
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Server } from "../../support/server.ts";
 import { POSTGRES_BIN } from "../materials.ts";
 import { DATABASE_AT, poll, type Site } from "../site.ts";
-import { APP_PROCESS_PATTERN } from "./release.ts";
+import { APP_PROCESS_PATTERN } from "./deployment.ts";
 
 /** A node that has booted waits for a leader, and then asks its peers, before it starts a task. */
 const DATABASE_START_MS = 60_000;

@@ -7,10 +7,10 @@ import { buildTarball } from "../../support/builds.ts";
 import { pause } from "../../support/wait.ts";
 import { ALL, DATABASE_AT, readBlocks, type Site } from "../site.ts";
 import type { Checker } from "./checker.ts";
+import { writeDrillApp } from "./deployment.ts";
 import type { Outage } from "./outages.ts";
 import type { Step } from "./plan.ts";
 import { countReplicas, killDatabase, waitForDatabase } from "./probes.ts";
-import { writeDrillApp } from "./release.ts";
 
 /** After a partition of up to this length, TCP retransmits within the drill's bound. */
 const BACKOFF_FREE_MS = 8000;
@@ -58,7 +58,7 @@ export class Steps {
   async deploy(): Promise<Touched> {
     this.#version += 1;
     await writeDrillApp(this.#site, this.#version);
-    await this.#site.laptop(readBlocks("Release a new version")[0]);
+    await this.#site.laptop(readBlocks("Deploy a new version")[0]);
     return ALL;
   }
 

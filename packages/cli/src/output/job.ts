@@ -4,7 +4,7 @@ import { formatAge } from "./age.ts";
 
 const STATE_TEXTS: Partial<Record<JobSummary["state"], string>> = {
   new: "not run yet",
-  restored: "rolled back, not run",
+  restored: "restored, not run again",
   complete: "completed",
 };
 

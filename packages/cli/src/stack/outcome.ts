@@ -9,6 +9,10 @@ export function formatOutcome(revision: Revision): string {
 }
 
 function formatResult({ Outcome, Failure, Abandoned }: Revision): string {
-  if (Failure !== undefined) return `failed (${Failure.service})`;
-  return Abandoned === true ? "never went live" : (Outcome ?? "-");
+  if (Failure !== undefined) {
+    const subject = Failure.cause === "site" ? "the site" : Failure.service;
+    return `failed (${subject})${Failure.wentForward ? ", went forward again" : ""}`;
+  }
+  if (Abandoned === true) return "never went live";
+  return Outcome === "returned" ? "automatic rollback" : (Outcome ?? "-");
 }

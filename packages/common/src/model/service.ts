@@ -319,7 +319,7 @@ export const serviceSchema = v.object({
   traffic: v.exactOptional(blueGreenTrafficSchema),
   job: v.exactOptional(jobStatusSchema),
   held: v.exactOptional(heldChangeSchema),
-  /** Raft index of the last return of a failed release. Since command version 16. */
+  /** Raft index of the last automatic rollback of its stack. Since command version 16. */
   returnIndex: v.exactOptional(count),
   /**
    * Set at creation, from command version 6. In its containers the image's `HOST` and `PORT` win,

@@ -24,7 +24,7 @@ export interface ServiceStatus {
 
 const JOB_STATUSES: Readonly<Record<DashboardJob["state"], ServiceStatus>> = {
   new: { kind: "job-waiting", label: "not run yet", tone: "neutral" },
-  restored: { kind: "job-waiting", label: "rolled back", tone: "neutral" },
+  restored: { kind: "job-waiting", label: "restored", tone: "neutral" },
   waiting: { kind: "job-waiting", label: "waiting", tone: "neutral" },
   running: { kind: "job-running", label: "running", tone: "neutral" },
   retrying: { kind: "job-failed", label: "retrying", tone: "bad" },

@@ -27,26 +27,26 @@ export interface EstimateOptions {
   /** The caller has just replaced the spec, which clears the status of earlier updates. */
   readonly isSpecNew?: boolean;
   /** The caller deployed the service's stack, so a held change is waited for too. */
-  readonly awaitsRelease?: boolean;
+  readonly awaitsHeld?: boolean;
 }
 
 export class RolloutEstimator {
-  readonly #awaitsRelease: boolean;
+  readonly #awaitsHeld: boolean;
   readonly #firstSeen = new Map<string, number>();
   /** An update was under way, so a rollback means that it failed. */
   #isUpdate: boolean;
   /** Once completed, a rollback has lost its cause, and looks like one that a user asked for. */
   #rollback: Outcome | undefined;
 
-  constructor({ isSpecNew = false, awaitsRelease = false }: EstimateOptions) {
+  constructor({ isSpecNew = false, awaitsHeld = false }: EstimateOptions) {
     this.#isUpdate = isSpecNew;
-    this.#awaitsRelease = awaitsRelease;
+    this.#awaitsHeld = awaitsHeld;
   }
 
   estimate(snapshot: ServiceSnapshot, now: number): Rollout {
     const { HeldChange: held, JobStatus: job } = snapshot.service;
     const current = job === undefined ? this.#checkService(snapshot, now) : checkJob(snapshot);
-    if (this.#awaitsRelease && held !== undefined) {
+    if (this.#awaitsHeld && held !== undefined) {
       const names = held.DependsOn.replaceAll(/=\w+/g, "").replaceAll(",", ", ");
       return held.Err === undefined
         ? { ...current, state: "progressing", cause: "held", reason: `waiting for ${names}` }

@@ -5,7 +5,7 @@ import type { ApiService } from "@skein/common/api/objects";
 import type { Rollout, SpecRollout } from "@skein/common/api/rollout";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import type { ApiClient } from "../../api/client.ts";
+import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { findFallbackHost } from "../../local/published-host.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
@@ -62,7 +62,7 @@ export class ConvergeError extends CommandError {
 /** The pause between two polls. */
 const POLL_MS = 100;
 /** How long a wait outlasts a cluster that does not respond: time for a manager to restart. */
-const UNREACHABLE_MS_MAX = 60_000;
+export const UNREACHABLE_MS_MAX = 60_000;
 const GOES_ON = "The rollout goes on without this command.";
 
 /** Resolves when the requested state is reached. Otherwise fails with the reason. */
@@ -147,12 +147,14 @@ async function pollExplanation({ api, id, timeoutMs, throttle }: ConvergeOptions
   for (;;) {
     const response = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id });
     if (response.ok) return response;
-    const { status, code } = response.error;
-    const isUnavailable = status === 0 || status === 503 || code === "no-leader";
-    if (!isUnavailable || performance.now() >= deadline) return response;
+    if (!isUnavailable(response.error) || performance.now() >= deadline) return response;
     await sleep(POLL_MS);
     await throttle?.();
   }
+}
+
+export function isUnavailable({ status, code }: ApiCallError): boolean {
+  return status === 0 || status === 503 || code === "no-leader";
 }
 
 /** `codes` asks for `UpdateStatus.FailedTask`. */

@@ -12,6 +12,8 @@ import { print } from "../shared/target.ts";
 const POLL_STAGGER_MS = 20;
 
 export interface StackWaitOptions extends Pick<ConvergeOptions, "quiet" | "timeoutMs"> {
+  /** When the command began to wait. `timeoutMs` counts from here. */
+  readonly startedAt: number;
   /** The requested spec of each service, or null. A manager of an earlier release reports none. */
   readonly digests: Readonly<Record<string, string | null>> | undefined;
 }
@@ -20,13 +22,12 @@ export interface StackWaitOptions extends Pick<ConvergeOptions, "quiet" | "timeo
 export async function waitForServices(
   api: ApiClient,
   names: readonly string[],
-  { quiet, timeoutMs, digests }: StackWaitOptions,
+  { quiet, timeoutMs, startedAt, digests }: StackWaitOptions,
 ): Promise<void> {
-  const startedAt = performance.now();
   const getOptions = (name: string): ConvergeOptions => {
     const digest = digests?.[name];
     const requested = digest === undefined ? undefined : { digest };
-    return { api, id: name, name, quiet, requested, timeoutMs, startedAt, awaitsRelease: true };
+    return { api, id: name, name, quiet, requested, timeoutMs, startedAt, awaitsHeld: true };
   };
   const progress = createProgressLine(process.stderr, !quiet);
   const done = new AbortController();

@@ -17,7 +17,7 @@ import {
   printJson,
   printNotice,
 } from "../shared/target.ts";
-import { waitForRelease } from "./wait-release.ts";
+import { waitForDeployment } from "./wait-deployment.ts";
 
 export type ReportFlags = GlobalFlags & {
   readonly plan?: boolean;
@@ -45,7 +45,7 @@ export async function reportAndWait(
   if (flags.plan === true || flags.detach === true) return;
   const { json, timeout: timeoutMs, paths = [], file = "the Compose file" } = flags;
   const wait = { api, stack, response, quiet: json === true, timeoutMs, paths, file };
-  await withInterruptNotice(() => waitForRelease(wait));
+  await withInterruptNotice(() => waitForDeployment({ ...wait, startedAt: performance.now() }));
 }
 
 const SIGNS: Readonly<Record<string, string>> = { create: "+", update: "~", remove: "-" };

@@ -212,7 +212,7 @@ function lines(all: readonly string[]): string {
   return all.length === 1 ? ` ${only}` : all.map((line) => `\n  ${line}`).join("");
 }
 
-/** A script that rolls back after every error would undo the release before a refused one. */
+/** A script that rolls back after every error would undo the deployment before a refused one. */
 async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
   const attempt = { mayBeAccepted: false };
   try {

@@ -35,6 +35,7 @@ import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
 import { listSpecDigests } from "../spec-digests.ts";
+import { explainDeployment } from "../status/deployment-problems.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { findRequestProblems } from "../status/request-problems.ts";
 import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
@@ -202,6 +203,8 @@ function describeTaskCounts(view: ClusterView, service: Service): string {
   return `${formatCount(running, "task")} running, ${completed} completed`;
 }
 
+const RESTORED_JOB = "a rollback restored its spec without running it; earlier runs are not undone";
+
 function explainService(context: ExplainContext, service: Service): ExplainResponse {
   const { view, now } = context;
   const states = listSlotStates(view, service);
@@ -228,7 +231,8 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
       states.length === 0 ? "no tasks are desired" : describeTaskCounts(view, service),
       ...[...missing, ...findRequestProblems(view, [service])].map(({ problem }) => problem),
       ...(held === undefined ? [] : [`its ${held.text}`]),
-      ...(service.job?.restored ? ["a rollback restored its spec without running it"] : []),
+      ...(service.job?.restored ? [RESTORED_JOB] : []),
+      ...explainDeployment(view, service),
       ...explainSchedule(service, context.wall),
       ...explainDefaults(service),
       ...(update === undefined ? [] : [describeUpdateStatus(view, update)]),

@@ -7,7 +7,7 @@ import { DeploymentWatcher, needsWatcher } from "../../leader/deployments/watche
 import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";
-import { findReturnProblems } from "../status/release-problems.ts";
+import { findDeploymentProblems } from "../status/deployment-problems.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
 import { program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
 
@@ -306,13 +306,15 @@ describe("a failed service", () => {
       const { spec } = stack.named("web");
       expect(stack.fail(app(2, after)).state).to.equal("web=v2 worker=v1");
       expect(stack.named("web").updateStatus?.state).to.equal("paused");
-      expect(stack.view.stacks.list().flatMap(findReturnProblems)[0]?.problem).to.include(reason);
+      expect(stack.view.stacks.list().flatMap(findDeploymentProblems)[0]?.problem).to.include(
+        reason,
+      );
 
       stack.scale("worker", 2);
       stack.rollBack();
       expect(stack.finish().state).to.equal("web=v1 worker=v1,v1");
       expect(stack.named("web").spec).to.deep.equal(spec);
-      expect(stack.view.stacks.list().flatMap(findReturnProblems)).to.deep.equal([]);
+      expect(stack.view.stacks.list().flatMap(findDeploymentProblems)).to.deep.equal([]);
     });
   }
 

@@ -23,7 +23,7 @@ export function findPastFailures(
 function findRollback(view: ClusterView, service: Service): readonly ClusterProblem[] {
   const { state, failedTask, reason } = service.updateStatus ?? {};
   if (state !== "rollback_completed" || failedTask === undefined) return [];
-  // The stack reports its own return.
+  // The stack reports its own automatic rollback.
   if (service.returnIndex === service.specIndex) return [];
   const { name } = service.spec;
   const error = reason ?? view.tasks.get(failedTask)?.status.error;

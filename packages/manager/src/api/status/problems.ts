@@ -28,12 +28,12 @@ import { findIngressProblems } from "../ingress-settings.ts";
 import { findVolumeRisks } from "../volumes/problems.ts";
 import { findSetProblems } from "../volumes/set-status/problems.ts";
 import { findBackupProblems } from "./backup-problems.ts";
+import { findDeploymentProblems } from "./deployment-problems.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { type Advice, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
-import { findReturnProblems } from "./release-problems.ts";
 import { findRequestProblems } from "./request-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
@@ -88,7 +88,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...services.flatMap((service) => findPastFailures(view, service, now)),
     ...findRequestProblems(view, services),
     ...services.flatMap((service) => findDomainProblems(view, service)),
-    ...view.stacks.list().flatMap(findReturnProblems),
+    ...view.stacks.list().flatMap(findDeploymentProblems),
     ...findVolumeRisks(view, services),
     ...findSetProblems(view, services, wall ?? 0),
     ...findLimitProblems(view, services),

@@ -35,8 +35,8 @@ import type { ClusterView } from "../../store/view.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
+import { adaptRemedy } from "./deployment-problems.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
-import { adaptRemedy } from "./release-problems.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 
 type Advice = Omit<ClusterProblem, "object" | "kind" | "subject" | "severity">;

@@ -1,5 +1,5 @@
 /**
- * Every kind of bad release, with the production page's file and a worker, on three servers.
+ * Every kind of bad deployment, with the production page's file and a worker, on three servers.
  * Skein's last release creates the cluster, the stack, its standby and a backup.
  */
 import { once } from "node:events";
@@ -26,14 +26,14 @@ const CERTIFICATE_SECONDS = 86_400;
 const CLIENT_TIMEOUT_MS = 8000;
 const LAST_RELEASE = must(RELEASES.at(-1), "a release");
 
-describe("a release in production", function () {
+describe("a deployment in production", function () {
   this.timeout(3 * DEADLINE_MS);
   const site = useSite(CERTIFICATE_SECONDS);
   let old: BuiltRelease | undefined;
   after(() => old?.remove());
 
-  function deploy(version: number, release: Release, skein = "skein"): Promise<string> {
-    materials.writeFiles(site.app, { "release.json": JSON.stringify({ version, ...release }) });
+  function deploy(version: number, faults: Release, skein = "skein"): Promise<string> {
+    materials.writeFiles(site.app, { "release.json": JSON.stringify({ version, ...faults }) });
     return site.laptop(`${skein} stack deploy shop && echo exit 0 || echo exit $?`);
   }
 
@@ -46,11 +46,11 @@ describe("a release in production", function () {
     return `${response.statusCode} ${await text(response)}`;
   }
 
-  async function withVisitors(action: () => Promise<string>, release: Release = {}) {
+  async function withVisitors(action: () => Promise<string>, faults: Release = {}) {
     const visits: Promise<string>[] = [];
     const timer = setInterval(
       () => visits.push(visit(visits.length).catch(String)),
-      getLoad(release).pauseMs,
+      getLoad(faults).pauseMs,
     );
     const output = await action()
       .finally(() => pause(1000))
@@ -122,11 +122,11 @@ describe("a release in production", function () {
     expect(await listProcesses()).to.have.members(before);
   });
 
-  for (const [kind, release] of Object.entries(BAD_RELEASES)) {
+  for (const [kind, faults] of Object.entries(BAD_RELEASES)) {
     it(`that ${kind} is undone, and costs few requests`, async () => {
-      const { output, lost } = await withVisitors(() => deploy(2, release), release);
+      const { output, lost } = await withVisitors(() => deploy(2, faults), faults);
       expect(output, output).to.match(/exit 1\n$/);
-      expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(release).lostMax);
+      expect(lost, `${lost}\n${output}`).to.have.length.of.at.most(getLoad(faults).lostMax);
       await expectVersion(1);
     });
   }

@@ -1,0 +1,177 @@
+/** Waits for a stack's deployment and any automatic rollback, and reports how they ended. */
+import type { ApiService } from "@skein/common/api/objects";
+import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
+import { type DeploymentFailure, STACK_LABEL } from "@skein/common/model/stack";
+import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { adviseOnReadOnlyPaths, type PathPlan } from "../../stack/project-paths/plan.ts";
+import { suggestFix } from "../service/advice.ts";
+import { waitForLastOutput } from "../service/last-output.ts";
+import { ConvergeError } from "../service/wait.ts";
+import { getServiceName, toCommandError } from "../shared/requests.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
+import { type StackWaitOptions, waitForServices } from "./converge-all.ts";
+import { describeFailure, describeSuccess, type FailedDeployment } from "./deployment-advice.ts";
+import { fetchHasHealthCheck } from "./health-check.ts";
+import { findRevision, isReplaced, type RolloutsEnd } from "./outcome-watch.ts";
+import { type PolledStack, waitForOutcome } from "./wait-outcome.ts";
+
+const GOES_ON = "The cluster goes on without this command. Run: skein status";
+
+export interface DeploymentWait extends Omit<StackWaitOptions, "digests"> {
+  readonly api: ApiClient;
+  readonly stack: string;
+  readonly response: DeployedStack;
+  readonly file: string;
+  readonly paths: PathPlan["paths"];
+}
+
+export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
+  const { api, stack, response, timeoutMs, startedAt } = wait;
+  const { Changes, Revision: revision, SpecDigests: digests } = response;
+  // A removal can be held too. A manager of an earlier release does not report for how long.
+  const names = Changes.filter(({ Kind }) => Kind === "service")
+    .filter(({ Action }) => Action !== "remove" || digests !== undefined)
+    .map(({ Name }) => Name);
+  const error = await waitForServices(api, names, { ...wait, digests }).catch(toFailure);
+  const seen = error instanceof ConvergeError ? error : undefined;
+
+  const deadline = timeoutMs ? startedAt + timeoutMs : Number.POSITIVE_INFINITY;
+  const end = toRolloutsEnd(stack, error ?? undefined);
+  const read = await waitForOutcome({ ...wait, revision, deadline }, end);
+  const polled = read.ok ? read.value : undefined;
+  const failure = polled && findRevision(polled.state, revision)?.Failure;
+
+  if (failure?.undo || (failure && !error)) throw await reportFailure(wait, failure, polled, seen);
+  if (seen) throw await reportFailure(wait, toSeenFailure(seen, failure), polled, seen);
+  if (error) throw error;
+  if (!read.ok) {
+    const { message } = toCommandError(read.error, `watch stack ${stack}`);
+    throw new CommandError(`${message}\nThe change was accepted. ${GOES_ON}`);
+  }
+  if (read.value.patience === "full") {
+    const reason = `timed out after ${(timeoutMs ?? 0) / 1000} s, while the site was being checked`;
+    throw new CommandError(`Cannot wait for stack ${stack}: ${reason}\n${GOES_ON}`);
+  }
+  await reportSuccess(wait, read.value);
+}
+
+function toFailure(error: unknown): CommandError {
+  if (error instanceof CommandError) return error;
+  throw error;
+}
+
+function toRolloutsEnd(stack: string, error: CommandError | undefined): RolloutsEnd {
+  if (error instanceof ConvergeError) {
+    return { kind: "failed", key: error.failed.name.slice(stack.length + 1) };
+  }
+  return { kind: error === undefined ? "complete" : "stopped" };
+}
+
+/** Without an automatic rollback, the cluster may record the failure later, or another one. */
+function toSeenFailure({ failed }: ConvergeError, recorded?: DeploymentFailure): DeploymentFailure {
+  const taskId = failed.cause?.task?.ID;
+  const cause = recorded?.service === failed.name && recorded.cause === "trial" && recorded.cause;
+  return {
+    service: failed.name,
+    reason: failed.failure,
+    ...(taskId && { taskId }),
+    ...(cause && { cause }),
+  };
+}
+
+async function reportSuccess(wait: DeploymentWait, { state, wasOpen }: PolledStack): Promise<void> {
+  const site = findRevision(state, wait.response.Revision)?.Site;
+  // If this command changed nothing, the result is that of an earlier one.
+  if (site === undefined || !(wasOpen || hasChanges(wait))) return;
+  if (site.state === "answers" && wait.quiet) return;
+
+  const changed = site.state === "unseen" ? await fetchChanged(wait) : [];
+  const judged = changed
+    .filter(({ JobStatus }) => JobStatus === undefined)
+    .map(async (service) => ({
+      name: getServiceName(service),
+      hasHealthCheck: await fetchHasHealthCheck(wait.api, service),
+    }));
+  printNotice(describeSuccess(site, await Promise.all(judged)));
+}
+
+async function reportFailure(
+  wait: DeploymentWait,
+  failure: DeploymentFailure,
+  polled: PolledStack | undefined,
+  seen: ConvergeError | undefined,
+): Promise<CommandError> {
+  const { api, stack, file, paths } = wait;
+  const { service: name, taskId, cause, undo } = failure;
+  const own = seen?.failed.name === name ? seen.failed : undefined;
+  const known = undo === undefined ? own?.output : undefined;
+  const output = known ?? (taskId ? await waitForLastOutput(api, name, taskId) : []);
+  const outcome = await readOutcome(wait, failure, polled);
+
+  for (const line of output) printNotice(`  ${line}`);
+  const reason =
+    cause === "site"
+      ? `Cannot deploy stack ${stack}: ${failure.reason}; the likeliest cause is ${name}`
+      : `Cannot run service ${name}: ${failure.reason}`;
+  const headline = output.length === 0 ? reason : `${reason}; its last output is above`;
+
+  const key = name.slice(stack.length + 1);
+  // A deployment can also fail before it has a task, for example on a full disk.
+  const subject = taskId || cause ? `${key} or its settings` : "the cause, on the node or";
+  const lines = [
+    ...describeFailure({ stack, failure, headline, ...outcome }),
+    own && suggestFix(own).inFile,
+    `Fix ${subject} in ${file}, and run skein stack deploy again.`,
+  ].filter(Boolean);
+  return new CommandError(`${lines.join("\n")}${adviseOnReadOnlyPaths(paths, key, output)}`);
+}
+
+type Outcome = Omit<FailedDeployment, "stack" | "failure" | "headline">;
+
+async function readOutcome(
+  wait: DeploymentWait,
+  { undo }: DeploymentFailure,
+  polled: PolledStack | undefined,
+): Promise<Outcome> {
+  const { Revision: number } = wait.response;
+  const state: StackResponse = polled?.state ?? { Revisions: [] };
+  if (isReplaced(state, number)) return { end: "replaced" };
+
+  const site = findRevision(state, number)?.Site;
+  const target = state.Revisions.findLast(
+    (row) => row.Number < number && !row.Abandoned && !row.Failure,
+  )?.Number;
+  const end = state.Supervised ? "supervised" : undefined;
+  if (undo === undefined) {
+    // If this command changed nothing, a rollback would undo an earlier one.
+    const undone = hasChanges(wait) ? target : undefined;
+    return { site, end, target: undone, changed: await fetchChanged(wait) };
+  }
+  if (end !== undefined) return { site, end, target };
+
+  // The supervision also ends if the previous version fails, and an earlier release has none.
+  const names = undo.filter(({ action }) => action === "returned").map(({ service }) => service);
+  const options = { ...wait, digests: undefined };
+  const stuck = await waitForServices(wait.api, names, options).catch(toFailure);
+  return { site, target, stuck: stuck?.message.split("\n")[0] };
+}
+
+function hasChanges({ response }: DeploymentWait): boolean {
+  return response.Changes.some(({ Action }) => Action !== "keep");
+}
+
+/** Includes the services whose change an earlier deployment left held. */
+async function fetchChanged(wait: DeploymentWait): Promise<readonly ApiService[]> {
+  const { api, stack, response } = wait;
+  const filters = JSON.stringify({ label: [`${STACK_LABEL}=${stack}`] });
+  const services = await tryCallRoute(api, "GET /services", { query: { filters, status: "1" } });
+
+  const rows = response.Changes.filter(
+    ({ Kind, Action }) => Kind === "service" && Action !== "keep",
+  );
+  const names = new Set(rows.map(({ Name }) => Name));
+  return (services.ok ? services.value : []).filter(
+    (service) => service.HeldChange !== undefined || names.has(getServiceName(service)),
+  );
+}
