@@ -175,7 +175,7 @@ export interface JudgedService {
 export function describeSuccess(site: SiteResult, judged: readonly JudgedService[]): string {
   if (site.state === "answers") return describeSite(site);
   if (site.state === "fails") {
-    return `warning: the site fails, but the deployment does not seem to be the cause: ${site.seen}`;
+    return `warning: the site fails, but probably not because of this deployment: ${site.seen}`;
   }
 
   const unseen = "Skein saw no responses from the site, so it judged";
