@@ -119,7 +119,7 @@ describe("a command that waits for a rollout", function () {
     expect(code).to.equal(1);
 
     const rollback = await skein("stack rollback app");
-    expect(rollback.err).to.match(/already .* revision 1/);
+    expect(rollback.err).to.include("is already back at revision 1");
     expect(rollback.code).to.equal(0);
     const { out } = await skein("stack history app");
     expect(out).to.match(/automatic rollback\n2 .* failed \(app_worker\)\n1 .* succeeded\n/);

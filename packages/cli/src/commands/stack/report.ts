@@ -23,6 +23,7 @@ export type ReportFlags = GlobalFlags & {
   readonly plan?: boolean;
   readonly detach?: boolean;
   readonly timeout?: number;
+  readonly isRollback?: boolean;
   readonly file?: string | undefined;
   /** The paths beside the file, if this command sent them. */
   readonly paths?: PathPlan["paths"] | undefined;
@@ -43,8 +44,14 @@ export async function reportAndWait(
   if (flags.json === true) printJson(response);
   else printChanges(response);
   if (flags.plan === true || flags.detach === true) return;
-  const { json, timeout: timeoutMs, paths = [], file = "the Compose file" } = flags;
-  const wait = { api, stack, response, quiet: json === true, timeoutMs, paths, file };
+  const {
+    json,
+    timeout: timeoutMs,
+    isRollback = false,
+    paths = [],
+    file = "the Compose file",
+  } = flags;
+  const wait = { api, stack, response, quiet: json === true, timeoutMs, isRollback, paths, file };
   await withInterruptNotice(() => waitForDeployment({ ...wait, startedAt: performance.now() }));
 }
 

@@ -175,7 +175,7 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
         id: name,
         query,
       });
-      await reportAndWait(api, name, response, flags);
+      await reportAndWait(api, name, response, { ...flags, isRollback: true });
     });
   stack
     .subcommand("rm <stack...>", "Remove stacks and their resources")

@@ -55,7 +55,7 @@ describe("the patience for a deployment's outcome", () => {
 
 describe("a deployment whose rollouts are complete", () => {
   /** A number is the status of an error. The last response is repeated. */
-  async function deploy(responses: (StackResponse | number)[], timeoutMs?: number) {
+  async function deploy(responses: (StackResponse | number)[], more: Partial<DeploymentWait> = {}) {
     const call = async ({ path }: { path: string }) => {
       if (path === "/services") return ok([]);
       const next = responses.length > 1 ? responses.shift() : responses[0];
@@ -64,8 +64,13 @@ describe("a deployment whose rollouts are complete", () => {
     const wait = {
       api: { call } as unknown as ApiClient,
       response: { Changes: [], Revision: 2 } as unknown as DeploymentWait["response"],
-      ...{ stack: "s", file: "compose.yml", paths: [], quiet: true },
-      ...{ timeoutMs, startedAt: performance.now() },
+      stack: "s",
+      isRollback: false,
+      file: "compose.yml",
+      paths: [],
+      quiet: true,
+      startedAt: performance.now(),
+      ...more,
     };
     return waitForDeployment(wait).then(
       () => "succeeded",
@@ -92,9 +97,13 @@ describe("a deployment whose rollouts are complete", () => {
     expect(await deploy([judged, end])).to.include("Cannot deploy stack s: 8 of 8");
   });
 
+  it("succeeds as a rollback that left the failed revision in place", async () => {
+    expect(await deploy([stack({}, failed(FORWARD))], { isRollback: true })).to.equal("succeeded");
+  });
+
   it("does not succeed without an outcome", async () => {
-    expect(await deploy([judged], 50)).to.include("timed out after 0.05 s");
-    expect(await deploy([judged, 503], 50)).to.include("Cannot watch stack s");
+    expect(await deploy([judged], { timeoutMs: 50 })).to.include("timed out after 0.05 s");
+    expect(await deploy([judged, 503], { timeoutMs: 50 })).to.include("Cannot watch stack s");
     expect(await deploy([judged, 404])).to.include("Cannot watch stack s");
   });
 });

@@ -22,6 +22,7 @@ export interface DeploymentWait extends Omit<StackWaitOptions, "digests"> {
   readonly api: ApiClient;
   readonly stack: string;
   readonly response: DeployedStack;
+  readonly isRollback: boolean;
   readonly file: string;
   readonly paths: PathPlan["paths"];
 }
@@ -41,6 +42,13 @@ export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
   const read = await waitForOutcome({ ...wait, revision, deadline }, end);
   const polled = read.ok ? read.value : undefined;
   const failure = polled && findRevision(polled.state, revision)?.Failure;
+
+  // A rollback is never rolled back. This one wrote no revision, so the failure is not its own.
+  if (wait.isRollback && failure?.undo) {
+    if (seen) throw await reportFailure(wait, toSeenFailure(seen), undefined, seen);
+    if (error) throw error;
+    return;
+  }
 
   if (failure?.undo || (failure && !error)) throw await reportFailure(wait, failure, polled, seen);
   if (seen) throw await reportFailure(wait, toSeenFailure(seen, failure), polled, seen);

@@ -1,10 +1,10 @@
-/** The app that the release benchmark changes: a web server for one page, beside large files. */
+/** The app that the deployment benchmark changes: a web server for one page, beside large files. */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-export const RELEASE_REPLICAS = 3;
+export const APP_REPLICAS = 3;
 export const FETCH_PAGE = ["busybox", "wget", "-qO-", "http://127.0.0.1:3000/"];
 
 /** 200 MB in 2,844 files. As in a real project, most files are small and most bytes are not. */
@@ -45,7 +45,7 @@ export function writeComposeFile(context: string, image: string): string {
     stop_signal: "SIGKILL",
     healthcheck: { test: ["CMD", ...FETCH_PAGE], interval: "1s", start_period: "30s" },
     deploy: {
-      replicas: RELEASE_REPLICAS,
+      replicas: APP_REPLICAS,
       // Swarm's virtual addresses need IPVS, which not every kernel has.
       endpoint_mode: "dnsrr",
       update_config: { order: "start-first" },

@@ -14,16 +14,16 @@ import { BridgedHosts } from "../../test/hosts/network.ts";
 import { buildRelease, RELEASE_0_14 } from "../../test/support/last-release.ts";
 import { pause, until } from "../../test/support/wait.ts";
 import type { BenchOptions } from "./benchmark.ts";
+import {
+  APP_REPLICAS,
+  createBuildContext,
+  FETCH_PAGE,
+  writeComposeFile,
+  writePage,
+} from "./deployment-app.ts";
 import { CLI_PATH, createSkeinEngine, SKEIN_ROOT, SWARM_ENGINE } from "./engines.ts";
 import { BenchMachine } from "./machine.ts";
 import { Orchestrator } from "./orchestrator.ts";
-import {
-  createBuildContext,
-  FETCH_PAGE,
-  RELEASE_REPLICAS,
-  writeComposeFile,
-  writePage,
-} from "./release-app.ts";
 import { reportTimes } from "./report.ts";
 import { listMissingRequirements, SWARM_REQUIREMENTS } from "./requirements.ts";
 import { takeTurns } from "./turns.ts";
@@ -37,14 +37,14 @@ const STACK = "shop";
 const ALL_SERVING = "edit -> all replicas serve it";
 
 /** A cluster, and the commands that its user types. */
-interface ReleaseSystem {
+interface DeploymentSystem {
   readonly cluster: Orchestrator;
   readonly image: string;
   /** The command line, up to the subcommand, for the node with this socket. */
   cli(socket: string): readonly string[];
   load(archive: string): readonly string[];
-  /** The subcommands of one release. */
-  release(context: string, composeFile: string): readonly (readonly string[])[];
+  /** The subcommands of one deployment. */
+  deploy(context: string, composeFile: string): readonly (readonly string[])[];
   /** The line that says that the nodes can fetch the image. */
   readonly stored: RegExp;
 }
@@ -52,7 +52,7 @@ interface ReleaseSystem {
 type Phases = Readonly<Record<string, number>>;
 type LineListener = (line: string) => void;
 
-export async function benchRelease({ rounds, short }: BenchOptions): Promise<void> {
+export async function benchDeployment({ rounds, short }: BenchOptions): Promise<void> {
   const hosts = new BridgedHosts(7);
   const machines = Array.from({ length: 7 }, (_, at) => new BenchMachine(hosts, at + 1));
   const missing = listMissingRequirements([...SWARM_REQUIREMENTS, "docker-registry"]);
@@ -95,7 +95,7 @@ export async function benchFirstDeploy({ rounds, short }: BenchOptions): Promise
       await hosts.make();
       await system.cluster.start();
       await runCli(system, system.load(archive));
-      const phases = await timeRelease(system, context);
+      const phases = await timeDeployment(system, context);
       console.error(`${root}: ${JSON.stringify(phases)}`);
       return must(phases[ALL_SERVING], "the total");
     } finally {
@@ -107,25 +107,25 @@ export async function benchFirstDeploy({ rounds, short }: BenchOptions): Promise
   reportTimes("first-deploy", "200 MB to three servers", ours, peer);
 }
 
-function describeSkein(machines: readonly BenchMachine[], root = SKEIN_ROOT): ReleaseSystem {
+function describeSkein(machines: readonly BenchMachine[], root = SKEIN_ROOT): DeploymentSystem {
   return {
     cluster: new Orchestrator(createSkeinEngine(root), machines),
     image: STACK,
     cli: (socket) => ["env", `SKEIN_HOST=unix://${socket}`, process.execPath, join(root, CLI_PATH)],
     load: (archive) => ["image", "load", archive],
-    release: (_context, file) => [["stack", "deploy", "-c", file, STACK]],
+    deploy: (_context, file) => [["stack", "deploy", "-c", file, STACK]],
     stored: /^Successfully tagged/,
   };
 }
 
-function describeSwarm(machines: readonly BenchMachine[], registry: string): ReleaseSystem {
+function describeSwarm(machines: readonly BenchMachine[], registry: string): DeploymentSystem {
   const image = `${registry}/${STACK}`;
   return {
     cluster: new Orchestrator(SWARM_ENGINE, machines),
     image,
     cli: (socket) => ["env", "DOCKER_BUILDKIT=0", "docker", `--host=unix://${socket}`],
     load: (archive) => ["image", "load", "-i", archive],
-    release: (context, file) => [
+    deploy: (context, file) => [
       ["build", "-t", image, context],
       ["push", image],
       ["stack", "deploy", "-c", file, STACK],
@@ -134,7 +134,7 @@ function describeSwarm(machines: readonly BenchMachine[], registry: string): Rel
   };
 }
 
-async function buildBaseImage(systems: readonly ReleaseSystem[]): Promise<void> {
+async function buildBaseImage(systems: readonly DeploymentSystem[]): Promise<void> {
   const base = createBuildContext(PROBE_IMAGE, true);
   // With two sources, both builders make one layer, so both systems get the same base image.
   writeFileSync(join(base, "Dockerfile"), `FROM ${PROBE_IMAGE}\nCOPY Dockerfile files /base/\n`);
@@ -155,15 +155,15 @@ async function startRegistry(machine: BenchMachine): Promise<string> {
 async function compare(
   name: string,
   createContext: () => string,
-  systems: readonly ReleaseSystem[],
+  systems: readonly DeploymentSystem[],
   rounds: number,
 ): Promise<void> {
   const apps = systems.map((system) => ({ system, context: createContext() }));
   await pause(FILE_AGE_MS);
   // The first deployment is not measured.
-  await Promise.all(apps.map(({ system, context }) => timeRelease(system, context)));
+  await Promise.all(apps.map(({ system, context }) => timeDeployment(system, context)));
   const [ours = [], theirs] = await takeTurns(rounds, apps, async ({ system, context }) => {
-    const phases = await timeRelease(system, context);
+    const phases = await timeDeployment(system, context);
     console.error(`${system.cluster.name}: ${name}: ${JSON.stringify(phases)}`);
     return phases;
   });
@@ -174,8 +174,8 @@ async function compare(
   }
 }
 
-/** Changes the page and releases it. Ends when the cluster is idle again. */
-async function timeRelease(system: ReleaseSystem, context: string): Promise<Phases> {
+/** Changes the page and deploys it. Ends when the cluster is idle again. */
+async function timeDeployment(system: DeploymentSystem, context: string): Promise<Phases> {
   const page = randomUUID();
   const file = writeComposeFile(context, system.image);
   const old = new Set((await listRunningTasks(system)).map((task) => textAt(task, "ID")));
@@ -184,7 +184,7 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
   const now = (): number => Math.round(performance.now() - since);
   const marks: { first?: number; last?: number; stored?: number } = {};
   const runCommands = async (): Promise<void> => {
-    for (const args of system.release(context, file)) {
+    for (const args of system.deploy(context, file)) {
       await runCli(system, args, (line) => {
         if (line.startsWith("Step 1/")) marks.first = now();
         // The last step changes no file, so it ends as it begins.
@@ -197,7 +197,7 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
     const isNew = (task: unknown): boolean => !old.has(textAt(task, "ID"));
     await waitForTasks(system, (tasks) => tasks.some(isNew));
     const firstServing = now();
-    await waitForTasks(system, (tasks) => tasks.filter(isNew).length === RELEASE_REPLICAS);
+    await waitForTasks(system, (tasks) => tasks.filter(isNew).length === APP_REPLICAS);
     const serving = now();
     await waitForTasks(system, (tasks) => tasks.every(isNew));
     return [firstServing, serving, now()];
@@ -219,14 +219,14 @@ async function timeRelease(system: ReleaseSystem, context: string): Promise<Phas
 }
 
 /** In both systems, a task is `running` only after its health check has passed. */
-async function listRunningTasks({ cluster }: ReleaseSystem): Promise<readonly unknown[]> {
+async function listRunningTasks({ cluster }: DeploymentSystem): Promise<readonly unknown[]> {
   const tasks = listAt(await cluster.call("GET /tasks"));
   return tasks.filter((task) => textAt(task, "Status", "State") === "running");
 }
 
 /** Polls at a fixed interval, which bounds the error of a long wait too. */
 async function waitForTasks(
-  system: ReleaseSystem,
+  system: DeploymentSystem,
   isDone: (running: readonly unknown[]) => boolean,
 ): Promise<void> {
   const deadline = performance.now() + WAIT_MS_MAX;
@@ -239,8 +239,8 @@ async function waitForTasks(
   }
 }
 
-/** Also waits for the update's monitor period, so that it does not overlap the next release. */
-async function checkReplicas(system: ReleaseSystem, page: string): Promise<void> {
+/** Also waits for the update's monitor period, so that it does not overlap the next deployment. */
+async function checkReplicas(system: DeploymentSystem, page: string): Promise<void> {
   const { cluster } = system;
   for (const task of await listRunningTasks(system)) {
     const machine = cluster.findMachine(textAt(task, "NodeID"));
@@ -257,7 +257,7 @@ async function checkReplicas(system: ReleaseSystem, page: string): Promise<void>
 }
 
 /** Runs a subcommand against the first manager, and throws its output if it fails. */
-async function runCli(system: ReleaseSystem, args: readonly string[], onLine?: LineListener) {
+async function runCli(system: DeploymentSystem, args: readonly string[], onLine?: LineListener) {
   const [program = "", ...flags] = system.cli(must(system.cluster.targets[0], "a manager"));
   const child = spawn(program, [...flags, ...args], { stdio: ["ignore", "pipe", "pipe"] });
   const lines: string[] = [];

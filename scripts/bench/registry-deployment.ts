@@ -1,16 +1,16 @@
-/** The benchmark of a release, from the source to the replicas. */
+/** The benchmark of a deployment, from the source to the replicas. */
 import type { Benchmarks } from "./benchmark.ts";
 import { SWARM_REQUIREMENTS } from "./requirements.ts";
 
-export const RELEASE_BENCHMARKS: Benchmarks = {
+export const DEPLOYMENT_BENCHMARKS: Benchmarks = {
   release: {
     measures: "Time from a one-line change until all replicas serve it, beside Swarm",
     shortForm: "the context only, without Swarm",
-    argument: { counts: "releases", full: 3, short: 1 },
+    argument: { counts: "deployments", full: 3, short: 1 },
     needs: ["root", "busybox", "crun", "docker"],
     peers: [...SWARM_REQUIREMENTS, "docker-registry"],
     page: {
-      title: "Release",
+      title: "Deployment",
       options: { rounds: 3, short: false },
       method: `
         One line of a page changes in an app with three replicas on three managers. Its Dockerfile
@@ -26,14 +26,14 @@ export const RELEASE_BENCHMARKS: Benchmarks = {
         of a large \`COPY\`, and a change inside that directory would replace a larger one.
 
         The clock starts with the first command. A replica serves when the API shows its task as
-        running, which means healthy. Each must then return the new page. The release is complete
+        running, which means healthy. Each must then return the new page. The deployment is complete
         when no old task runs. Skein has a [trial](../guides/trials.md) of 20 s after the first
         replica, and keeps each old task until its replacement has served for 5 s. Swarm does
         neither. The time after the last step ends when the
         image is in the cluster or the registry. The rollout includes fetching and unpacking it.
         All nodes share the machine's cores and disk.`,
     },
-    run: async (options) => (await import("./release.ts")).benchRelease(options),
+    run: async (options) => (await import("./deployment.ts")).benchDeployment(options),
   },
   "first-deploy": {
     measures: "Time of an app's first deploy, beside an earlier release",
@@ -44,9 +44,9 @@ export const RELEASE_BENCHMARKS: Benchmarks = {
       title: "First deploy",
       options: { rounds: 2, short: false },
       method: `
-        The app of [Release](#release), with 200 MB in its context, goes to a new cluster. The
+        The app of [Deployment](#deployment), with 200 MB in its context, goes to a new cluster. The
         clock stops when all three replicas serve.`,
     },
-    run: async (options) => (await import("./release.ts")).benchFirstDeploy(options),
+    run: async (options) => (await import("./deployment.ts")).benchFirstDeploy(options),
   },
 };
