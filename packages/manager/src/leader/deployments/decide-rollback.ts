@@ -1,5 +1,5 @@
 /**
- * Decides what an automatic rollback does with each service. The table in docs/guides/stacks.md
+ * Decides what an automatic rollback does with each service. The table in docs/guides/rollbacks.md
  * has the same cases.
  *
  * Invariants:
