@@ -44,6 +44,7 @@ nav:
       - guides/services.md
       - guides/updates.md
       - guides/trials.md
+      - guides/rollbacks.md
       - guides/health-checks.md
       - guides/secrets.md
       - guides/stacks.md

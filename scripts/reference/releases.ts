@@ -123,7 +123,7 @@ export const RELEASES: readonly Release[] = [
     formats: { COMMAND_VERSION: 16 },
     features: [
       "Trials of new versions",
-      "the outcomes of revisions, and the return of a failed release",
+      "the outcomes of revisions, and the automatic rollback of a failed deployment",
       "the eviction of images",
       "updates that wait for their images",
       "standbys that go with their volumes",
