@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { requestTallySchema } from "../model/trial.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 
-/** These routes are not in `API_ROUTES`. A worker serves them to managers only, and on no socket. */
+/** These are not in `API_ROUTES`. A worker serves them to managers only, and on no socket. */
 export const ENTRY_COUNTS_PATH = "/skein/v1/site/entries";
 export const SITE_PROBE_PATH = "/skein/v1/site/probe";
 
@@ -43,5 +43,5 @@ export const siteProbeResponseSchema = v.object({
   outcome: v.picklist(["answered", "failed", "unknown"]),
 });
 
-/** `unknown` is no evidence: a 4xx status, a task that has ended, or a node that does not answer. */
+/** `unknown` is no evidence: a 4xx status, a task that has ended, or a silent node. */
 export type ProbeOutcome = Decoded<typeof siteProbeResponseSchema>["outcome"];

@@ -209,7 +209,7 @@ export const stackResponseSchema = v.looseObject({
       /** Absent for a revision of an earlier release. */
       Outcome: v.exactOptional(v.string()),
       Failure: v.exactOptional(releaseFailureSchema),
-      /** What the stack's ports and domains answered in the end. Absent if they were not watched. */
+      /** What the stack's ports and domains answered in the end, if they were watched. */
       Site: v.exactOptional(siteResultSchema),
       /** The services whose image or bundle was evicted, so that a rollback is refused. */
       ImagesGone: v.exactOptional(v.array(v.string())),

@@ -5,17 +5,17 @@ import { readRedirects } from "./redirect.ts";
 import type { Service } from "./service.ts";
 
 /** Named as in `EntryCounts`. */
-export interface SiteEntry {
+export interface HttpEntry {
   readonly port: number;
   readonly host?: string;
 }
 
-export function listKnownHttpEntries(service: Service): readonly SiteEntry[] {
+export function listKnownHttpEntries(service: Service): readonly HttpEntry[] {
   return [...listDomainEntries(service), ...listPortEntries(service)];
 }
 
 /** The ingress itself answers for a host that redirects, so that host is left out. */
-function listDomainEntries({ spec }: Service): readonly SiteEntry[] {
+function listDomainEntries({ spec }: Service): readonly HttpEntry[] {
   const hosts = spec.domain?.hosts ?? [];
   const redirects = readRedirects(spec.labels).filter(({ to }) => hosts.includes(to));
   return hosts
@@ -24,7 +24,7 @@ function listDomainEntries({ spec }: Service): readonly SiteEntry[] {
 }
 
 /** Host-mode ports are left out: whatever the labels say, they also pass other protocols. */
-function listPortEntries({ spec, ports }: Service): readonly SiteEntry[] {
+function listPortEntries({ spec, ports }: Service): readonly HttpEntry[] {
   const options = parseIngressOptions(spec.labels);
   if (!options.ok || options.value.protocol !== "http") return [];
 

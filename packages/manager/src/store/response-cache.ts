@@ -136,6 +136,7 @@ function toResult({ accepted, refusal }: CachedResponse): Result<CommandResult, 
 function describeRequest(command: Command): string {
   const { kind } = command;
   if (isAboutNode(command)) return `${kind} ${command.nodeId}`;
+  if (kind === "end-release" || kind === "report-deployment") return `${kind} ${command.stackId}`;
   if (command.kind === "init-cluster") return `${kind} ${command.cluster.name}`;
   switch (command.kind) {
     case "create-service":
@@ -147,9 +148,6 @@ function describeRequest(command: Command): string {
     case "update-service":
     case "write-stack":
       return `${kind} ${updatedObject(command)} version ${command.version}`;
-    case "end-release":
-    case "report-deployment":
-      return `${kind} ${command.stackId}`;
     case "retire-volume":
       return `${kind} ${command.name} ${command.nodeId}`;
     case "run-job":

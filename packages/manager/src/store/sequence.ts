@@ -72,7 +72,7 @@ export function applyStackSteps(
   };
 }
 
-/** A service that cannot go back or forward, as when its port was taken, does not stop the others. */
+/** A service whose step is rejected, as when its port was taken, does not stop the others. */
 function withoutRejectedStep(
   command: StackCommand,
   step: Command,

@@ -123,7 +123,7 @@ function describeEarlierRollback(
   return steps.length === 0 ? [back] : [];
 }
 
-/** Without `to`, a rollback after an automatic one only finishes what that was not allowed to do. */
+/** Without `to`, a rollback after an automatic one takes back only the services that paused. */
 export function buildRollbackRequest(
   { name, revisions }: Stack,
   to?: string,

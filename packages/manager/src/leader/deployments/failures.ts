@@ -44,7 +44,7 @@ export function describeSiteFailure(
     changed[0];
 
   const { failures, requests } = entry.before;
-  const reason = `${describeEntry(entry)}, against ${failures} of ${requests} before the deployment`;
+  const reason = `${describeEntry(entry)}, against ${failures} of ${requests} before`;
   const task = suspect && listServingTasks(view, suspect.service).at(-1);
   const service = suspect?.change.name ?? owners[0]?.name ?? stack.name;
   return {

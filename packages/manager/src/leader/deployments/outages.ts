@@ -30,7 +30,7 @@ export function keptFailing(view: ClusterView, service: Service, time: number): 
   return service.job === undefined && (ended.length >= FAILING.count || isRestarting);
 }
 
-/** Names a node or an unchanged service that went down since `time`. It excuses the site's errors. */
+/** Names a node or an unchanged service that went down since `time`. */
 export function findOutage(state: DeploymentState, time: number): string | undefined {
   const { view, deployment } = state;
   const since = Math.max(time, deployment.startedAt);

@@ -39,7 +39,7 @@ interface PlanContext extends Pick<ControllerContext, "newId"> {
   readonly decision: RollbackDecision;
 }
 
-/** If a service fails after an earlier step of the rollback, only what was kept is decided again. */
+/** If a service fails after an earlier step, only what that step kept is decided again. */
 export function planRollback(
   { newId }: ControllerContext,
   state: DeploymentState,
@@ -149,7 +149,7 @@ function planRemoved({ state, decision, newId }: PlanContext, change: Deployment
   return { action: "returned", steps: [buildCreateStep(newId(), before)] };
 }
 
-/** Only the ingress counts requests. Behind a stack's own proxy, a listening task stands for them. */
+/** Only the ingress counts requests. Behind a stack's own proxy, a task that listens had some. */
 function hasServed({ deployment }: DeploymentState, row: ServiceProgress): boolean {
   const { service } = row;
   const tasks = listNewTasks(row);

@@ -9,7 +9,7 @@
  * - blue-green: every slot gets a new task at once. When all are in rotation, the traffic switches
  *   to them (store/traffic.ts). The old tasks stay on standby for a while (retire.ts).
  *
- * A stack's deployment tries the new version in one slot first (trial.ts). No slot is touched before
+ * A deployment tries the new version in one slot first (trial.ts). No slot is touched before
  * the nodes have unpacked the new image and bundles (prefetch.ts).
  *
  * Invariants:

@@ -68,7 +68,7 @@ export async function probeTask(
   return response.ok ? response.value.outcome : "unknown";
 }
 
-/** Undefined after an error or a timeout. A signal alone does not end a request that still dials. */
+/** Undefined after an error or a timeout. A signal does not end a request that still dials. */
 function waitForBody(
   request: Promise<Result<unknown, unknown>>,
   timeoutMs: number,

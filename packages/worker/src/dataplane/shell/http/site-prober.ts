@@ -1,4 +1,4 @@
-/** Sends the leader's `GET /` to this node's tasks. It bypasses the ingress and all its counters. */
+/** Sends the leader's `GET /` to this node's tasks. It bypasses the ingress and its counters. */
 import { type ProbeOutcome, type SiteProbe } from "@skein/common/api/site";
 import type { Clock } from "@skein/common/io/clock";
 import { SITE_PROBE_TIMEOUT_MS } from "@skein/common/limits";
