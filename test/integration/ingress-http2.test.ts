@@ -175,6 +175,7 @@ describe("ingress with HTTP/2", function () {
     ]);
     for (const code of [0, 5, 13]) await send({ ...GRPC, ":path": `/${code}` }, "x");
     expect(await readTraffic()).to.include({ answered: 1, failed: 1 });
+    expect((await node(0).readEntries())[0]).to.include({ port, answered: 1, failed: 1 });
   });
 
   it("passes requests to a task as HTTP/1.1", async () => {

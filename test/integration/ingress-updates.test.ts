@@ -1,9 +1,11 @@
 /** The ingress while two versions serve, over real sockets. */
-import { createServer, type RequestListener } from "node:http";
+import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
+import { serviceId } from "@skein/common/ids";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { parseTrafficMetrics } from "@skein/common/model/traffic";
 import { expect } from "chai";
+import { SITE_PROBES_MAX } from "../../packages/worker/src/dataplane/http/limits.ts";
 import { until } from "../support/wait.ts";
 import { BASE_PORT, dial, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 import { raw } from "./support/http.ts";
@@ -51,6 +53,8 @@ describe("ingress during an update", function () {
   const read = async ({ id }: TestTask) =>
     parseTrafficMetrics(await node(0).scrape()).tasks.find(({ task }) => task === id);
 
+  const readEntry = async () => (await node(0).readEntries()).find((it) => it.port === port);
+
   for (const [at, where] of ["local", "remote"].entries()) {
     it(`counts the responses, stalls and abandoned requests of a ${where} task`, async () => {
       const task = await start(at, ({ url = "" }, response) => {
@@ -61,10 +65,12 @@ describe("ingress during an update", function () {
       const client = await hold("/hang");
       node(0).skip(5000);
       expect(await read(task)).to.include({ errors: 2, answered: 1, failed: 1, stalled: 1 });
+      expect(await readEntry()).to.include({ answered: 1, failed: 1, stalled: 1 });
 
       client.destroy();
       await until(10_000, "the client counts", async () => (await read(task))?.failed === 2);
       expect(await read(task)).to.include({ stalled: 0 });
+      expect(await readEntry()).to.include({ failed: 2, stalled: 0 });
     });
 
     it(`counts what a ${where} task dropped, although a retry succeeded`, async () => {
@@ -76,8 +82,120 @@ describe("ingress during an update", function () {
         return (await read(next))?.failed === 3;
       });
       expect(await read(old)).to.include({ answered: seen.length - 3, failed: 0 });
+      expect(await readEntry()).to.include({ answered: seen.length - 3, failed: 0 });
     });
   }
+
+  it("counts a request that finds no task, but none that the ingress answers", async () => {
+    const ingress = { ...DEFAULT_INGRESS, protocol: "http", host: "a" } as const;
+    await publish({ ingress: { ...ingress, redirects: [{ from: "b.example", to: "a" }] } });
+    const redirected = format("GET /").replace("Host: a", "Host: b.example");
+    expect((await raw({ host: node(0).address, port }, redirected)).text).to.include("308");
+    expect(await node(0).readEntries()).to.deep.equal([]);
+
+    const waiting = send("GET /first");
+    await until(10_000, "the request waits", async () => (await readEntry()) !== undefined);
+    node(0).skip(5000);
+    expect(await waiting).to.include("503");
+    for (const path of ["/first", "/second"]) await send(`GET ${path}`);
+    expect(await readEntry()).to.include({ host: "a", answered: 0, failed: 2, stalled: 0 });
+  });
+
+  describe("a probe", () => {
+    let task: TestTask;
+    let answer: RequestListener;
+    let headers: IncomingHttpHeaders;
+
+    beforeEach(async () => {
+      answer = (_, response) => response.end();
+      task = await start(0, (request, response) => {
+        headers = request.headers;
+        answer(request, response);
+      });
+      task.send({ serviceId: serviceId("probed") });
+    });
+
+    const offer = (options: Partial<IngressOptions> = {}, change: Partial<ServiceRoute> = {}) =>
+      publish({
+        serviceId: serviceId("probed"),
+        ingress: { ...DEFAULT_INGRESS, ...options },
+        ...change,
+      });
+    const probe = (change: object = {}) => node(0).probe({ taskId: task.id, port, ...change });
+
+    it("is judged by the head of its response, and counted nowhere", async () => {
+      await offer();
+      const outcomes = { 200: "answered", 302: "answered", 400: "unknown", 503: "failed" };
+      for (const [status, outcome] of Object.entries(outcomes)) {
+        answer = (_, response) => {
+          response.writeProcessing();
+          response.writeHead(Number(status), { location: "/next" }).write("no end");
+        };
+        expect(await probe()).to.equal(outcome);
+      }
+      expect(seen).to.deep.equal(["/", "/", "/", "/"]);
+
+      answer = ({ socket }) => socket.destroy();
+      expect(await probe()).to.equal("failed");
+      task.server?.close();
+      expect(await probe()).to.equal("failed");
+      expect(await node(0).readEntries()).to.deep.equal([]);
+      expect(await read(task)).to.equal(undefined);
+    });
+
+    it("has the host of the last successful visitor, or else the node's address", async () => {
+      await offer();
+      await probe();
+      expect(headers).to.include({ host: `${node(0).address}:${port}`, connection: "close" });
+      expect(headers["user-agent"]).to.match(/^Skein-Probe\//);
+
+      await send("GET /");
+      await probe();
+      expect(headers).to.include({ host: "a", "x-forwarded-proto": "http" });
+    });
+
+    it("begins with a PROXY header if the service wants one", async () => {
+      await offer({ proxyProtocol: true });
+      let first = "";
+      task.server?.on("connection", (socket) => {
+        socket.on("data", (bytes) => (first ||= bytes.toString("latin1")));
+      });
+      await probe();
+      expect(first).to.match(/^\r\n\r\n\0\r\nQUIT\n/);
+    });
+
+    it("is not sent where the ingress would not pass `GET /` to the task", async () => {
+      const ports = [{ publishedPort: port + 1, targetPort: task.port + 1 }];
+      const cases: [Partial<IngressOptions>, Partial<ServiceRoute>?][] = [
+        [{}, { ports }],
+        [{}, { serviceId: serviceId("other") }],
+        [{ protocol: "tcp" }],
+        [{ protocol: "http", path: "/api" }],
+        [{ protocol: "http", http: { basicAuth: "users" } }],
+      ];
+      for (const [options, change] of cases) {
+        await offer(options, change);
+        expect(await probe(), JSON.stringify([options, change])).to.equal("unknown");
+      }
+
+      await offer();
+      for (const change of [{ host: "a\r\nX: y" }, { taskId: "gone" }, { port: task.port }]) {
+        expect(await probe(change), JSON.stringify(change)).to.equal("unknown");
+      }
+      expect(seen).to.deep.equal([]);
+    });
+
+    it("fails after a timeout, and is not sent while too many wait", async () => {
+      await offer();
+      answer = () => undefined;
+      const waiting = Array.from({ length: SITE_PROBES_MAX }, () => probe());
+      expect(await probe()).to.equal("unknown");
+      expect(new Set(await Promise.all(waiting))).to.deep.equal(new Set(["failed"]));
+
+      answer = (_, response) => response.end();
+      expect(await probe()).to.equal("answered");
+    });
+  });
 
   /** Each version has the files with its name. A long response takes the parser's other path. */
   async function publishVersions(
@@ -156,5 +274,6 @@ describe("ingress during an update", function () {
     node(2).close();
     expect(await post).to.include("502");
     expect(await read(task)).to.include({ failed: 0, stalled: 0 });
+    expect(await readEntry()).to.include({ failed: 0, stalled: 0 });
   });
 });

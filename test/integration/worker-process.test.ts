@@ -9,9 +9,11 @@ import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { Link } from "@skein/common/io/network";
 import type { TaskStatus } from "@skein/common/model/task";
+import { ok } from "@skein/common/result";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
+import { dialLinkStream } from "@skein/common/system/link/link-duplex";
 import { createTlsNetwork, type TlsNetwork } from "@skein/common/system/link/tls-network";
 import { killProcess } from "@skein/common/system/process/kill";
 import { needLinux } from "@skein/common/system/skip.testing";
@@ -28,6 +30,8 @@ import type {
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { assignment } from "@skein/worker/agent/testing";
 import { expect } from "chai";
+import type { ApiBackend } from "../../packages/manager/src/api/shell/backend.ts";
+import { probeTask, readEntryCounts } from "../../packages/manager/src/api/shell/workers/site.ts";
 import { taskDirectory } from "../support/task-directory.ts";
 import { requestUdp } from "../support/udp.ts";
 import { until, WaitTimeoutError } from "../support/wait.ts";
@@ -163,6 +167,20 @@ class Bench {
     const process = { args: ["/bin/sh", "-c", script], env: [`PATH=${globalPath()}`] };
     const id = `${name}-${this.random.id()}`;
     return { ...assignment(id, { process }), nodeId: this.node, ...options };
+  }
+
+  /** The leader's view of this worker, and of a second node that it cannot reach. */
+  backend(): ApiBackend {
+    const network = this.network ?? expect.fail("no network");
+    const target = { address: `${CORNER}.2:7946`, path: "/node", expect: this.node } as const;
+    const dialNode: ApiBackend["dialNode"] = (id) =>
+      new Promise((resolve) => {
+        if (id !== this.node) return;
+        const stream = dialLinkStream(network, target, () => resolve(ok(stream)));
+        stream.on("error", () => undefined);
+      });
+    const list = () => [this.node, "silent"].map((id) => ({ id, status: { state: "ready" } }));
+    return { dialNode, view: { nodes: { list } } } as unknown as ApiBackend;
   }
 
   getState(task: Assignment): string | undefined {
@@ -359,6 +377,39 @@ describe("a worker process", function () {
       });
       expect(response, `${host}:${number}`).to.equal("heard it");
     }
+    bench.assign([]);
+    await bench.until(() => bench.processes().length === 0, "end of the task");
+  });
+
+  it("tells the leader its requests per port, and probes a task for it", async () => {
+    await bench.start();
+    const program = `require("http").createServer((_, response) => response.end()).listen(5300)`;
+    const published = { publishedPort: 5380, targetPort: 5300 };
+    const ports = [{ protocol: "tcp", mode: "ingress", ...published } as const];
+    const address = `10.${64 + (process.pid % 60)}.${Math.floor(process.pid / 60) % 250}.10`;
+    const task = bench.task("web", `exec "${process.execPath}" -e '${program}'`, {
+      ports,
+      address,
+    });
+    bench.assign([task]);
+    await bench.until(() => bench.statuses.get(task.taskId)?.inRotation === true, "rotation");
+
+    const { taskId, serviceName: name } = task;
+    const backends = [{ taskId, nodeId: bench.node, dataAddress: `${CORNER}.2:4789`, address }];
+    const route = { serviceId: serviceId(task.serviceId), name, ports: [published], backends };
+    bench.send({ kind: "routes", complete: true, base: 0, version: 1, remove: [], put: [route] });
+    const visit = () => fetch(`http://${CORNER}.2:5380/`).catch(() => undefined);
+    await until(DEADLINE_MS, "a response", async () => (await visit())?.ok);
+
+    const backend = bench.backend();
+    expect(await probeTask(backend, bench.node, { taskId, port: 5380 })).to.equal("answered");
+    const counts = await until(DEADLINE_MS, "the counts", async () => {
+      const found = await readEntryCounts(backend);
+      return found.size > 0 ? found : undefined;
+    });
+    expect([...counts.keys()]).to.deep.equal([bench.node]);
+    expect(counts.get(bench.node)?.[0]).to.include({ service: name, port: 5380, answered: 1 });
+
     bench.assign([]);
     await bench.until(() => bench.processes().length === 0, "end of the task");
   });
