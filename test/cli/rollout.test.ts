@@ -108,13 +108,13 @@ describe("a command that waits for a rollout", function () {
 
   it("reports an automatic rollback, and a rollback then goes no further", async () => {
     const quick = "deploy: {update_config: {monitor: 1ms}, rollback_config: {monitor: 1ms}}";
-    const file = (web: string, worker: string) =>
-      `web: {image: host, command: [run, ${web}], ${quick}}, ` +
+    const file = (worker: string) =>
+      `web: {image: host, command: [run], ${quick}}, ` +
       `worker: {image: host, command: [${worker}], ${quick}}`;
-    await deploy("app", file("a", "run"));
-    const { code, err } = await deploy("app", file("b", "crash"));
+    await deploy("app", file("run"));
+    const { code, err } = await deploy("app", file("crash"));
     expect(err).to.match(/Cannot run service app_worker: .*exit \(1\)/);
-    expect(err).to.include("app was rolled back:\n  app_web is back on its previous version\n");
+    expect(err).to.include("app was rolled back:\n  app_worker is back on its previous version\n");
     expect(err).to.match(/in app-\d+\.yml, and run skein stack deploy again\.\n$/);
     expect(code).to.equal(1);
 
