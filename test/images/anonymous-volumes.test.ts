@@ -109,23 +109,23 @@ describe("an image's VOLUME", function () {
       const path = `/skein/v1/machines/${cluster.nodes()[0]?.id}/volume-changes?${query}`;
       return textAt((await cluster.request(`GET ${path}`)).body, "state");
     };
-    const waitForCrashes = (count: number) =>
-      until(DEADLINE_MS, `${count} crashes`, async () => {
-        return (await skein("service logs app")).split("crash").length > count;
-      });
+    const hasCrashedTwice = async () => /crash.*crash/s.test(await skein("service logs app"));
     const old = "trap 'echo 1 >/data/last; exit' TERM; sleep 600 & wait";
     const mount = "--mount src=old,dst=/data --constraint node.role==manager";
-    await create("app", ` ${mount} --stop-grace-period 5s`, old);
+    await create("app", ` ${mount} --stop-grace-period 5s`, `eval "$STEP"; ${old}`);
     const index = numberAt(await inspect(), "Version", "Index") + 1;
     expect(await check(index)).to.equal("unused");
 
     const update = "service update -d --update-failure-action continue app";
     const mounts = "--mount-add src=old,dst=/old --mount-add src=filled,dst=/data";
-    await skein(`${update} ${mounts} --mount-add src=empty,dst=/tmp --args`, "sh -c 'echo crash'");
-    await waitForCrashes(2);
+    await skein(
+      `${update} ${mounts} --mount-add src=empty,dst=/tmp --env-add`,
+      "STEP=echo crash; exit 1",
+    );
+    await until(DEADLINE_MS, "two crashes", hasCrashedTwice);
     expect(await check(index)).to.equal("untouched");
 
-    await skein(`${update} --args`, "sh -c '[ -s /old/last ] && : >/old/last'");
+    await skein(`${update} --env-add`, "STEP=[ -s /old/last ] && : >/old/last; exit 1");
     await until(DEADLINE_MS, "the change is seen", async () => (await check(index)) === "changed");
     await skein("service rm app");
   });
