@@ -196,7 +196,9 @@ describe("Compose files with Debian's programs, on three servers", function () {
       edit("compose.yml", "--workers 2", "--workers 1");
       const results = await visitDuring(slowRequests, async () => {
         expect(await deploy(1)).to.match(/exit\D{1,12}3\b/);
-        expect(await skein("stack history django")).to.match(/returned\n.* failed \(django_web\)/);
+        expect(await skein("stack history django")).to.match(
+          /automatic rollback\n.* failed \(django_web\)/,
+        );
         await skein("stack rollback django");
       });
       expect(results).to.deep.equal(["200 release 2"]);

@@ -108,3 +108,6 @@ export const UPDATE_STANDBY_MS_MAX = 86_400_000;
 
 /** A deployment's probe has failed if the head of the task's response takes longer. */
 export const SITE_PROBE_TIMEOUT_MS = 5000;
+
+/** How long a node may search. This bounds the number of files, since a failed service waits. */
+export const VOLUME_CHANGES_MS_MAX = 3000;

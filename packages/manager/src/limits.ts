@@ -127,3 +127,6 @@ export const JOB_NODE_WAIT_MS_DEFAULT = 5 * 60_000;
 export const SCHEDULED_RETRIES_DEFAULT = 10;
 /** How long a new version is on trial, unless its service states a `monitor`. */
 export const TRIAL_MS_DEFAULT = 20_000;
+
+/** The busiest ports and domains of a stack are watched. Each is stored in every report. */
+export const SITE_ENTRIES_MAX = 16;

@@ -124,3 +124,6 @@ export const EVICTION_GRACE_MS = 10_000;
 
 /** Processes that tasks leave free, so that the node can replace them and an operator log in. */
 export const PROCESS_RESERVE_MAX = 512;
+
+/** Records of first starts, one for each version and mount. The oldest is dropped. */
+export const FIRST_STARTS_MAX = 4096;

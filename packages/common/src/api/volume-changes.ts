@@ -2,9 +2,6 @@
 import * as v from "valibot";
 import type { Decoded } from "../schema.ts";
 
-/** How long a node may search. This bounds the number of files, since a failed service waits. */
-export const VOLUME_CHANGES_MS_MAX = 3000;
-
 export const volumeChangesSchema = v.object({
   /** `unused`: no such task with a writable volume or bind mount has started on the node. */
   state: v.picklist(["unused", "untouched", "changed", "unknown"]),

@@ -11,7 +11,8 @@ import { wallTime } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { chownVolume, VolumeStore } from "../engine/volumes/store.ts";
-import { FIRST_STARTS_MAX, VolumeChangeTracker } from "./volume-changes.ts";
+import { FIRST_STARTS_MAX } from "../limits.ts";
+import { VolumeChangeTracker } from "./volume-changes.ts";
 
 /** /tmp may be a tmpfs. */
 const PARENT = "/var/tmp";

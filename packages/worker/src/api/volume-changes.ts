@@ -10,11 +10,12 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { VOLUME_CHANGES_MS_MAX, type VolumeChangeState } from "@skein/common/api/volume-changes";
+import type { VolumeChangeState } from "@skein/common/api/volume-changes";
 import { errorMessage } from "@skein/common/error-message";
 import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
+import { VOLUME_CHANGES_MS_MAX } from "@skein/common/limits";
 import { isLastingAndWritable, type Mount } from "@skein/common/model/mount";
 import { getVolumeStorage } from "@skein/common/model/volume-options";
 import { hasTreeChanged } from "@skein/common/system/fs/tree-changes";
@@ -25,9 +26,8 @@ import type { Worker } from "../agent/worker.ts";
 import { CONTAINER_PID_FILE, isContainerTask } from "../engine/container/container.ts";
 import { CONTAINER_DIRECTORY } from "../engine/task-files.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
+import { FIRST_STARTS_MAX } from "../limits.ts";
 
-/** Records of first starts, one for each version and mount. The oldest is dropped. */
-export const FIRST_STARTS_MAX = 4096;
 /** The two clocks count whole milliseconds. */
 const CLOCK_JITTER_MS = 2;
 

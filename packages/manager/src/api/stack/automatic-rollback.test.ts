@@ -436,7 +436,11 @@ describe("a sound service beside a failed worker", () => {
     const { id: serviceId, trial } = stack.named("web");
     const [next, old] = [0, 2].map((failures) => ({ requests: 2, failures }));
     const evidence = { new: next, old, alone: next };
-    stack.apply({ kind: "report-trial", serviceId, trial: { since: trial?.since, evidence } });
+    stack.apply({
+      kind: "report-trial",
+      serviceId,
+      trial: { since: must(trial, "a trial").since, evidence },
+    });
     expect(stack.crash("worker").finish().state).to.equal("web=v2 worker=v1");
   });
 

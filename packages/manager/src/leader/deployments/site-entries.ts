@@ -8,14 +8,13 @@ import { listKnownHttpEntries } from "@skein/common/model/site-entries";
 import { STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import type { RequestTally } from "@skein/common/model/trial";
+import { SITE_ENTRIES_MAX } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listActiveServices } from "../orchestrator/slot-state.ts";
 import { addTallies, failsMostly, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
 import { isScaledToZero } from "./changes.ts";
 import { listServingTasks } from "./versions.ts";
 
-/** The busiest ports and domains of a stack are watched. Each is stored in every report. */
-export const SITE_ENTRIES_MAX = 16;
 /** With this many successes before, eight failures in a row are no chance. */
 const BASELINE_REQUESTS_MIN = 5;
 

@@ -1,11 +1,8 @@
 /** Asks the nodes whether a service's new version has left its volumes as they were. */
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  VOLUME_CHANGES_MS_MAX,
-  type VolumeChangeState,
-  volumeChangesSchema,
-} from "@skein/common/api/volume-changes";
+import { type VolumeChangeState, volumeChangesSchema } from "@skein/common/api/volume-changes";
 import type { NodeId } from "@skein/common/ids";
+import { VOLUME_CHANGES_MS_MAX } from "@skein/common/limits";
 import type { Service } from "@skein/common/model/service";
 import { decodeWith } from "@skein/common/schema";
 import { listVersionNodes } from "../../volumes/version-nodes.ts";
