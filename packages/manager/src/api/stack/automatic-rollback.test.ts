@@ -434,8 +434,8 @@ describe("a sound service beside a failed worker", () => {
     const stack = live(app(1, firstWeb));
     stack.deploy(app(2, firstWeb));
     const { id: serviceId, trial } = stack.named("web");
-    const [next, old] = [0, 2].map((failures) => ({ requests: 2, failures }));
-    const evidence = { new: next, old, alone: next };
+    const sound = { requests: 2, failures: 0 };
+    const evidence = { new: sound, old: { requests: 2, failures: 2 }, alone: sound };
     stack.apply({
       kind: "report-trial",
       serviceId,
