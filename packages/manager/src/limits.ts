@@ -62,6 +62,8 @@ export const RAFT_MEMBERS_MAX = 16;
 export const STOP_REPORT_MS_MAX = 10_000;
 /** An update's new task fails if it stays unscheduled this long. The failure action applies. */
 export const UPDATE_PENDING_MS_MAX = 60_000;
+/** An update waits this long for room. The client's next command may free a port or a node. */
+export const UPDATE_ROOM_WAIT_MS = 5000;
 /** A stack's deployment fails after this time without progress. A command waits a minute longer. */
 export const DEPLOYMENT_BLOCKED_MS_MAX = 4 * 60_000;
 /** An update's new task fails if it is still preparing or starting after this time. */

@@ -5,6 +5,7 @@ import type { Task } from "@skein/common/model/task";
 import { expect } from "chai";
 import fc from "fast-check";
 import { explainNodeEligibility } from "../../api/explain/placement.ts";
+import { UPDATE_PENDING_MS_MAX, UPDATE_ROOM_WAIT_MS } from "../../limits.ts";
 import { listAssignments } from "../dispatcher/assignments.ts";
 import { listPrefetchingNodes } from "./prefetch.ts";
 import { getRollout } from "./rollout.ts";
@@ -196,6 +197,106 @@ describe("an update with nodes that cannot unpack (O24)", () => {
     expect(cluster.describe("web")).to.deep.equal(["web.1 a running"]);
     expect(cluster.rollout.reason).to.include("on a, the disk is full");
   });
+});
+
+describe("a stop-first update whose successor finds no node (O24)", () => {
+  const hostPort = (publishedPort: number): ServiceShape => ({
+    ports: [{ protocol: "tcp", targetPort: 80, publishedPort, mode: "host" }],
+  });
+  const TOO_LARGE = { task: { reservedNanoCpus: 5e9 } };
+
+  /** Node `a` has 4 CPUs. It runs `web`, and `other`, which has port 81 and one CPU. */
+  function start(shape: ServiceShape = {}): SmallCluster {
+    const cluster = new SmallCluster();
+    cluster.join("a");
+    cluster.create("other", { ...hostPort(81), task: { reservedNanoCpus: 1e9 } });
+    cluster.create("web", shape);
+    cluster.converge();
+    return cluster;
+  }
+
+  function wait(cluster: SmallCluster, durationMs = 3 * UPDATE_ROOM_WAIT_MS): string | undefined {
+    cluster.converge();
+    for (let passedMs = 0; passedMs < durationMs; passedMs += UPDATE_ROOM_WAIT_MS) {
+      cluster.advance(UPDATE_ROOM_WAIT_MS);
+      cluster.converge();
+    }
+    return cluster.service("web").updateStatus?.state;
+  }
+
+  const obstacles: readonly (readonly [string, ServiceShape, ServiceShape?])[] = [
+    ["constraints not satisfied", { task: { forceUpdate: 1, constraints: ["node.labels.x==y"] } }],
+    ["insufficient resources", { task: { reservedNanoCpus: 3.5e9 } }],
+    ["unsupported platform", { task: { forceUpdate: 1, platforms: ["linux/s390x"] } }],
+    ["host-mode port already in use", hostPort(81)],
+    ["insufficient resources on 1 node", TOO_LARGE, { mode: { kind: "global" } }],
+  ];
+  for (const [reason, change, shape] of obstacles) {
+    it(`keeps the task, and pauses: ${reason}`, () => {
+      const cluster = start(shape);
+      cluster.change("web", change);
+      expect(wait(cluster, UPDATE_ROOM_WAIT_MS)).to.equal("paused");
+      expect(cluster.describe("web")).to.deep.equal(["web.1 a running"]);
+      expect(cluster.service("web").updateStatus?.cause).to.equal("successor");
+      expect(cluster.service("web").updateStatus?.reason).to.include(reason);
+    });
+  }
+
+  it("rolls back without replacing the task", () => {
+    const cluster = start({ update: { ...UPDATE_DEFAULTS, failureAction: "rollback" } });
+    cluster.change("web", TOO_LARGE);
+    expect(wait(cluster)).to.equal("rollback_completed");
+    expect(cluster.describe("web")).to.deep.equal(["web.1 a running"]);
+  });
+
+  it("restarts the old version while the update is paused", () => {
+    const cluster = start();
+    cluster.change("web", TOO_LARGE);
+    wait(cluster, 60_000);
+    cluster.report(cluster.task("web", 1).id, { state: "failed" });
+    wait(cluster);
+    expect(cluster.describe("web").at(-1)).to.equal("web.1 a running");
+  });
+
+  it("counts what the old task releases, and what earlier successors take", () => {
+    const update = { ...UPDATE_DEFAULTS, parallelism: 0 };
+    const cluster = start({ replicas: 2, update, task: { reservedNanoCpus: 1e9 } });
+    cluster.change("web", { task: { reservedNanoCpus: 2e9 } });
+    expect(wait(cluster)).to.equal("paused");
+    const running = cluster.tasks("web").filter(({ status }) => status.state === "running");
+    expect(running.map(({ spec }) => spec.reservedNanoCpus)).to.have.members([1e9, 2e9]);
+  });
+
+  it("lets two services swap their ports, one command after the other", () => {
+    const cluster = start(hostPort(80));
+    cluster.change("web", hostPort(81));
+    cluster.converge();
+    cluster.advance(1000);
+    cluster.change("other", hostPort(80));
+    expect(wait(cluster)).to.equal("completed");
+  });
+
+  it("replaces a task that does not serve anyway", () => {
+    const cluster = start();
+    cluster.report(cluster.task("web", 1).id, { state: "running", inRotation: false });
+    cluster.change("web", TOO_LARGE);
+    cluster.converge();
+    expect(cluster.task("web", 1).status.state).to.equal("pending");
+  });
+
+  for (const returns of [true, false]) {
+    it(`waits for a node that has just gone down, and ${returns ? "returns" : "stays away"}`, () => {
+      const cluster = start();
+      cluster.join("b", { cpus: 8 });
+      cluster.down("b");
+      cluster.change("web", TOO_LARGE);
+      expect(wait(cluster, UPDATE_PENDING_MS_MAX - UPDATE_ROOM_WAIT_MS)).to.equal("updating");
+      expect(cluster.describe("web")).to.deep.equal(["web.1 a running"]);
+
+      if (returns) cluster.join("b", { cpus: 8, session: "s2" });
+      expect(wait(cluster)).to.equal(returns ? "completed" : "paused");
+    });
+  }
 });
 
 describe("a node without room", () => {

@@ -5,8 +5,7 @@
  * Preparing the successor first would not do. It may get a node only after the old task has
  * released its host port, its reservation or its lease.
  *
- * Invariant O24: an update stops no task whose successor could run only on nodes that have not
- * unpacked its image and bundles.
+ * replaceable.ts decides what the results mean for each slot.
  */
 
 import { coversContent, listTaskContent } from "@skein/common/image/task-content";
@@ -14,18 +13,14 @@ import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import type { ControllerContext } from "../../store/decision.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { cacheByService } from "../../store/service-cache.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { acceptsNewTask } from "../scheduler/availability.ts";
 import { matchesPlacement } from "../scheduler/filter.ts";
 import { listMachineNeeds } from "../scheduler/machine-needs.ts";
-import { scheduleTaskGroup } from "../scheduler/place-group.ts";
-import { PlacementTracker } from "../scheduler/placement-tracker.ts";
-import { VolumePlacer } from "../volumes/placement.ts";
 import { isNodeEligible } from "./node-slots.ts";
-import { isTaskLive, listSlotStates, type SlotState } from "./slot-state.ts";
+import { listSlotStates } from "./slot-state.ts";
 import { isRollback } from "./update-config.ts";
 
 /** The nodes that may get a task of the current version. */
@@ -61,57 +56,19 @@ export const listPrefetchingNodes = cacheByService((view, service): readonly Nod
 /** True if the node of an old task may be unable to start the new version in its place. */
 export function mayLackContent(view: ClusterView, service: Service, task: Task): boolean {
   if (service.job !== undefined || isRollback(service)) return false;
+  const { state, cause } = service.updateStatus ?? {};
+  if (state === "paused" && cause === "successor") return true;
 
   const result = service.prefetched?.find(({ nodeId }) => nodeId === task.nodeId);
   if (result !== undefined) return result.error !== undefined;
   return listPrefetchingNodes(view, service).length > 0;
 }
 
-export interface ReplaceableSlots {
-  readonly states: readonly SlotState[];
-  /** A task that must stay, because its successor could not start. */
-  readonly stuck?: { readonly task: Task; readonly reason: string } | undefined;
-}
-
-/** Selects up to `limit` of the stale slots (O24). */
-export function selectReplaceable(
-  context: ControllerContext,
-  service: Service,
-  stale: readonly SlotState[],
-  limit: number,
-): ReplaceableSlots {
-  const { view } = context;
-  if (limit === 0 || listPrefetchingNodes(view, service).length > 0) return { states: [] };
-
-  const obstacles = findObstacles(view, service);
-  const anyObstacle = [...obstacles.values()].find(Boolean);
-  if (anyObstacle === undefined) return { states: stale.slice(0, limit) };
-
-  const tracker = new PlacementTracker(context);
-  for (const { task } of listSlotStates(view, service)) {
-    const isEarlierSuccessor =
-      task?.taskIndex === service.taskIndex && task.status.state === "pending";
-    if (isEarlierSuccessor) maybePlaceSuccessor(tracker, service, task);
-  }
-
-  const states: SlotState[] = [];
-  let stuck: ReplaceableSlots["stuck"];
-  for (const state of stale) {
-    if (states.length === limit) break;
-    const { task } = state;
-    const nodeId = task?.nodeId ?? "";
-    // On its own node, the successor gets what the old task releases.
-    const reason = obstacles.has(nodeId) ? obstacles.get(nodeId) : anyObstacle;
-    const mayServe = task && (isTaskLive(view, task) || task.status.state === "pending");
-    const isAtRisk = mayServe && reason !== undefined;
-    if (isAtRisk && !maybePlaceSuccessor(tracker, service, task)) stuck ??= { task, reason };
-    else states.push(state);
-  }
-  return { states, stuck };
-}
-
 /** For each eligible node, why it cannot start the current version, if it cannot. */
-function findObstacles(view: ClusterView, service: Service): Map<string, string | undefined> {
+export function findContentObstacles(
+  view: ClusterView,
+  service: Service,
+): Map<string, string | undefined> {
   const errors = new Map(service.prefetched?.map(({ nodeId, error }) => [nodeId, error]));
   return new Map(
     listEligibleNodes(view, service).map((node) => {
@@ -120,15 +77,4 @@ function findObstacles(view: ClusterView, service: Service): Map<string, string 
       return [node.id, error && `on ${nodeName(node)}, ${error}`];
     }),
   );
-}
-
-/** A dry run of the scheduler. The successor counts against the node for the later ones. */
-function maybePlaceSuccessor(tracker: PlacementTracker, service: Service, old: Task): boolean {
-  const { taskIndex, ports, spec } = service;
-  const first: Task = { ...old, taskIndex, ports, spec: spec.task, desired: "ready" };
-  const placed = new VolumePlacer(tracker).place(
-    { first, tasks: [first], spec: spec.task },
-    (group) => scheduleTaskGroup(tracker, group).placements,
-  );
-  return placed.length > 0;
 }

@@ -11,6 +11,7 @@
  *
  * A deployment tries the new version in one slot first (trial.ts). No slot is touched before
  * the nodes have unpacked the new image and bundles (prefetch.ts).
+ * No task is stopped for a successor that no node could run (replaceable.ts).
  *
  * Invariants:
  *   O9. At most `parallelism` slots are being updated or are in the delay that follows. A slot that
@@ -38,7 +39,7 @@ import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
-import { selectReplaceable } from "./prefetch.ts";
+import { selectReplaceable } from "./replaceable.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 import { decideTrial } from "./trial.ts";
 import { describeEvidence } from "./trial-evidence.ts";
@@ -177,7 +178,8 @@ function replaceStale(
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
   const { states, stuck } = selectReplaceable(context, service, stale, Math.min(free, limit));
-  if (stuck !== undefined && states.length === 0 && busy === 0) {
+  again = earlierDeadline(again, stuck?.again);
+  if (stuck !== undefined && stuck.again === undefined && states.length === 0 && busy === 0) {
     const reason = stuck.reason.slice(0, SHORT_TEXT_MAX);
     return { commands: [stopUpdate(service, stuck.task, { reason, cause: "successor" })] };
   }

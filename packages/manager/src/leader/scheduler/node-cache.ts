@@ -13,7 +13,7 @@ import type { Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
 import type { NodeCandidate } from "./filter.ts";
 import { NodeLoadIndex } from "./node-index.ts";
-import { buildNodeInfo, reserveResources } from "./node-info.ts";
+import { buildNodeInfo, releaseResources, reserveResources } from "./node-info.ts";
 
 export class NodeLoadCache {
   #nodes: readonly Node[] = [];
@@ -47,6 +47,17 @@ export class NodeLoadCache {
       return candidate !== undefined && fits(candidate);
     });
     return at === undefined ? undefined : this.#candidates[at];
+  }
+
+  find(id: NodeId): NodeCandidate | undefined {
+    const at = this.#at.get(id);
+    return at === undefined ? undefined : this.#candidates[at];
+  }
+
+  release({ info }: NodeCandidate, task: Task): void {
+    releaseResources(info, task);
+    const at = this.#at.get(info.id);
+    if (at !== undefined) this.#lists[at] = undefined;
   }
 
   reserve(candidate: NodeCandidate, task: Task): void {

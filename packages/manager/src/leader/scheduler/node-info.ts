@@ -75,6 +75,19 @@ export function reserveResources(info: NodeInfo, task: Task): void {
   info.generic = mergeUnits(info.generic, load.generic);
 }
 
+/** Frees a booked task's resources. The node's count of tasks only ranks it, and stays. */
+export function releaseResources(info: NodeInfo, task: Task): void {
+  const { nanoCpus, memoryBytes, hostPorts, generic } = getTaskLoad(task);
+  info.freeNanoCpus += nanoCpus;
+  info.freeMemoryBytes += memoryBytes;
+  if (hostPorts.size > 0)
+    info.hostPorts = new Set([...info.hostPorts].filter((key) => !hostPorts.has(key)));
+  for (const [kind, units] of generic) {
+    const left = removeUnits(info.generic.get(kind) ?? [], units);
+    info.generic = new Map([...info.generic, [kind, left]]);
+  }
+}
+
 /**
  * Whether the task is wanted and has not ended. Only active tasks count for spreading and for the
  * limit of replicas per node.
@@ -148,8 +161,13 @@ export function listFreeGenericResources(
   { node, generic }: NodeInfo,
   kind: string,
 ): readonly string[] {
-  const held = [...(generic.get(kind) ?? [])];
-  return listNodeGenericResources(node, kind).filter((unit) => {
+  return removeUnits(listNodeGenericResources(node, kind), generic.get(kind) ?? []);
+}
+
+/** Counted units have no names, so each of `taken` removes only one. */
+function removeUnits(units: readonly string[], taken: readonly string[]): readonly string[] {
+  const held = [...taken];
+  return units.filter((unit) => {
     const at = held.indexOf(unit);
     if (at < 0) return true;
     held.splice(at, 1);

@@ -5,6 +5,7 @@
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import { isNodeFailure } from "@skein/common/model/restart-backoff";
 import { slotKey, type Task } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isRefusedForRoom, needsReserve } from "./disk-room.ts";
@@ -31,7 +32,7 @@ export class PlacementTracker {
   /** Filled on first use of each service. */
   readonly #services = new Map<ServiceId, ServiceCounts>();
 
-  /** Only the scheduler passes cached `nodes`. Other callers get a fresh count. */
+  /** Only controllers pass the cached `nodes`. Other callers get a fresh count. */
   constructor(
     context: ControllerContext,
     nodes: NodeLoadCache = createNodeLoadCache(context.view),
@@ -89,6 +90,24 @@ export class PlacementTracker {
       candidate.leaving = 0;
       return admissible(candidate);
     });
+  }
+
+  /** One node with the counts of this task's service, for the filters. It is not scored. */
+  findCandidate(task: Task, nodeId: NodeId): NodeCandidate | undefined {
+    const candidate = this.#nodes.find(nodeId);
+    if (candidate === undefined) return undefined;
+    const { wanted, leaving } = this.#getCounts(task.serviceId);
+    candidate.serviceTasks = wanted.get(nodeId) ?? 0;
+    candidate.leaving = leaving.get(nodeId) ?? 0;
+    return candidate;
+  }
+
+  /** For a dry run: frees what the task holds, as if it had ended. */
+  release(task: Task): void {
+    const candidate = task.nodeId && this.findCandidate(task, task.nodeId);
+    if (!candidate || isTerminal(task.status.state)) return;
+    this.#nodes.release(candidate, task);
+    if (isTaskActive(task)) this.leave(task, candidate);
   }
 
   /** Books the task on the node. The result includes the generic resources that the task gets. */
