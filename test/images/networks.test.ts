@@ -50,8 +50,8 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
     const eventually = (task: string, script: string) =>
       until(LIMIT_MS, script, () => shell(task, script));
 
-    async function get(path: string): Promise<string> {
-      const reply = await fetch(`http://127.0.0.1:${port}/${path}`, {
+    async function get(path: string, at = port): Promise<string> {
+      const reply = await fetch(`http://127.0.0.1:${at}/${path}`, {
         headers: { connection: "close" },
         signal: AbortSignal.timeout(5000),
       });
@@ -205,6 +205,28 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
         server.close();
         echo.close();
       }
+    });
+
+    it("sends requests to an only task that ignores its stop signal, until it is killed", async () => {
+      const published = await findFreePort();
+      // As process 1, httpd ignores SIGTERM. The new version handles it, so the cluster stops fast.
+      const script =
+        "echo $V >/index.html; [ $V = old ] && exec busybox httpd -f; trap exit TERM; busybox httpd -f & wait";
+      const options = ["--env=V=old", `--publish=${published}:80`, "--stop-grace-period=8s"];
+      await create("only", "worker-1", ...options, ...IMAGE, "sh", "-c", script);
+      const answers = (text: string) =>
+        until(LIMIT_MS, `${text} answers outside and inside`, async () => {
+          const both = [get("", published), shell("client.1", wget("only"))];
+          return (await Promise.all(both)).every((answer) => answer.trim() === text);
+        });
+      await answers("old");
+
+      await cluster.skein("service", "update", "--detach", "--env-add=V=new", "only");
+      await until(LIMIT_MS, "the signal is ignored", async () =>
+        JSON.stringify(await cluster.tasks("only")).includes("ignores its stop signal"),
+      );
+      await answers("old");
+      await answers("new");
     });
 
     it("serves the same containers after their agent was killed", async () => {

@@ -335,6 +335,22 @@ describe("container images", function () {
       expect((await bench.event("exited", task.taskId)).exitCode).to.equal(143);
     });
 
+    it("are reported if they ignore their stop signal, and not if they handle it", async () => {
+      const digest = await fetched();
+      // Like Node.js, the first has a handler that removes itself.
+      const stops = ["trap - TERM", "echo told"].map(async (handler) => {
+        const script = `trap '${handler}' TERM; echo ready; while :; do sleep 0.05; done`;
+        const task = contained(digest, ["sh", "-c", script], { stopGraceMs: 2000 });
+        await bench.started(task);
+        await bench.printed(task.taskId, "ready");
+        bench.engine.stop(task.taskId);
+        return (await bench.event("exited", task.taskId)).taskId;
+      });
+      const [taskId] = await Promise.all(stops);
+      const ignored = bench.events.filter(({ kind }) => kind === "ignored-stop");
+      expect(ignored).to.deep.equal([{ kind: "ignored-stop", taskId }]);
+    });
+
     it("stop at their signal, once, and leave no process", async () => {
       const digest = await fetched({ config: { StopSignal: "SIGQUIT" } });
       const script = "trap 'echo told; exit 3' QUIT; echo ready; while :; do sleep 0.05; done";

@@ -59,6 +59,7 @@ export type WarningCode =
   | Extract<MessageCode, "not-listening" | "partly-listening" | "wrong-address" | "port-taken">
   | "busy"
   | "out-of-rotation"
+  | "ignores-stop"
   | "engine";
 
 export interface CodedMessage {

@@ -66,6 +66,8 @@ export const assignmentSchema = v.object({
   stopGraceMs: v.exactOptional(count),
   /** How long a task that must stop may wait for its open HTTP requests. Absent: not at all. */
   drainTimeoutMs: v.exactOptional(count),
+  /** If the task ignores its stop signal, it takes requests until shortly before it is killed. */
+  mayServeUntilKill: v.exactOptional(v.literal(true)),
   /** `skein.backup.uncovered`, sent with the order to stop. Those paths get no retired copy. */
   uncovered: v.exactOptional(v.string()),
   /**

@@ -19,8 +19,8 @@ export function buildHostPortRoutes(
     const assignment = task.assignment();
     const { state, inRotation } = task.status();
     const { draining, stopAsked } = task.info();
-    if (assignment?.address === undefined || state !== "running" || draining || stopAsked)
-      return [];
+    const isStopping = draining || (stopAsked && !task.isServingUntilKill());
+    if (assignment?.address === undefined || state !== "running" || isStopping) return [];
     const ports = listHostPorts(assignment);
     if (ports.length === 0) return [];
     const { taskId, serviceId, serviceName: name, slot, address } = assignment;

@@ -2,6 +2,7 @@
 import { taskId } from "@skein/common/ids";
 import { passThroughValue } from "@skein/common/recording/draws";
 import { instant, wallTime } from "@skein/common/time";
+import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import { TaskStartLimiter } from "./start-limiter.ts";
 import { AgentTask, type TaskContext } from "./task.ts";
@@ -19,6 +20,8 @@ const STOP = { ...RUNNING, desired: "shutdown", drainTimeoutMs: 10_000 } as cons
 class ServingTask {
   readonly task: AgentTask;
   readonly notes: string[] = [];
+  /** What the data plane has heard, and when. */
+  readonly posts: string[] = [];
   now = 0;
   stoppedAt: number | undefined;
 
@@ -39,6 +42,8 @@ class ServingTask {
       noted: passThroughValue,
       emit: (effect) => {
         if (effect.kind === "stop") this.stoppedAt = this.now;
+        if (effect.kind === "data-plane" && effect.message.kind === "task")
+          this.posts.push(`${this.now} ${effect.message.task.draining ? "drains" : "serves"}`);
         if (effect.kind === "note") this.notes.push(effect.level);
       },
     };
@@ -112,5 +117,46 @@ describe("the stop signal of a task in rotation", () => {
     const serving = new ServingTask();
     serving.task.engine({ kind: "checked", taskId: T1, healthy: false, output: "" }, serving.ctx());
     expect(serving.stopBusy().at(60_000).stoppedAt).to.equal(500);
+  });
+});
+
+describe("a task after its stop signal (T7)", () => {
+  const LAST: Assignment = { ...STOP, mayServeUntilKill: true };
+  const DRAINED = ["0 serves", "0 drains"];
+
+  function ignoreSignal(order: Assignment, time = 1000): ServingTask {
+    const serving = new ServingTask().at(0, (task) => task.assign(order));
+    const event = { kind: "ignored-stop", taskId: T1 } as const;
+    return serving.at(time, (task) => task.engine(event, serving.ctx()));
+  }
+
+  it("serves from the engine's report until a second before it is killed", () => {
+    const serving = ignoreSignal(LAST);
+    expect(serving.task.status().warningCode).to.equal("ignores-stop");
+
+    const { posts, stoppedAt, task } = serving.at(60_000);
+    expect(stoppedAt).to.equal(500);
+    expect(posts).to.deep.equal([...DRAINED, "1000 serves", "9500 drains"]);
+    expect(task.status().warningCode).to.equal(undefined);
+  });
+
+  it("serves for longer if the leader has raised its grace period", () => {
+    const { posts } = ignoreSignal({ ...LAST, stopGraceMs: 30_000 }).at(60_000);
+    expect(posts.at(-1)).to.equal("29500 drains");
+  });
+
+  it("stays drained without that report, without permission, or with too little time", () => {
+    const handled = new ServingTask().at(0, (task) => task.assign(LAST));
+    for (const serving of [handled, ignoreSignal(STOP), ignoreSignal(LAST, 8501)])
+      expect(serving.at(60_000).posts).to.deep.equal(DRAINED);
+  });
+
+  it("drains for good when the permission ends, or the node leaves", () => {
+    const ends = [(task: AgentTask) => task.assign(STOP), (task: AgentTask) => task.leave()];
+    for (const end of ends) {
+      const serving = ignoreSignal(LAST).at(2000, end);
+      const { posts } = serving.at(3000, (task) => task.assign(LAST)).at(60_000);
+      expect(posts).to.deep.equal([...DRAINED, "1000 serves", "2000 drains"]);
+    }
   });
 });

@@ -19,7 +19,7 @@
 
 import type { ContainerHealthReport } from "@skein/common/api/container-standalone";
 import { assert } from "@skein/common/assert";
-import { serviceId, type TaskId } from "@skein/common/ids";
+import type { TaskId } from "@skein/common/ids";
 import type { MessageCode } from "@skein/common/model/message-codes";
 import { NODE_SHUT_DOWN_MESSAGE } from "@skein/common/model/node-shutdown";
 import { START_FAILED_PREFIX, type TaskStatus, taskName } from "@skein/common/model/task";
@@ -28,18 +28,22 @@ import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { earliest, type Instant, later, type WallTime } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
-import type { LocalTask } from "../dataplane/protocol.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
-import { toHostAddress } from "./address.ts";
 import { buildHealthCheckSpec } from "./check-spec.ts";
 import type { TaskFileValue } from "./file-values.ts";
+import {
+  advanceFinalServing,
+  type FinalServing,
+  IGNORES_STOP_WARNING,
+  planFinalServing,
+} from "./final-serving.ts";
 import { HealthMonitor } from "./health.ts";
+import { buildLocalTask } from "./local-task.ts";
 import { getShutdownDrainMs, mayEndForGood, waitsForBoot } from "./machine-stop.ts";
 import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
-import { resolveTaskDefaults } from "./task-network.ts";
 import {
   buildFinalStatus,
   type Details,
@@ -90,6 +94,10 @@ export class AgentTask {
   /** The drain delay is over, and the stop signal waits for open requests. */
   private isWaiting = false;
   private stopAsked = false;
+  /** From the leader's latest order. Like the drain timeout, it is not in the record. */
+  private mayServeUntilKill = false;
+  /** Set at the stop signal of a task that was in rotation. */
+  private finalServing: FinalServing | undefined;
   /** This node is shutting down, so the task stops whatever the leader wants. */
   private leaving = false;
   /** The node's machine shuts down too, and the task was still wanted when that began. */
@@ -145,7 +153,13 @@ export class AgentTask {
   }
 
   wakeAt(): Instant | undefined {
+    if (this.isServingUntilKill()) return this.finalServing?.until;
     return earliest(this.drainUntil, this.health?.wakeAt());
+  }
+
+  /** True while the task takes requests after its stop signal (T7 in final-serving.ts). */
+  isServingUntilKill(): boolean {
+    return this.finalServing?.phase === "serving" && !this.isTerminal();
   }
 
   /** State for invariants.ts and describe.ts. */
@@ -173,6 +187,7 @@ export class AgentTask {
   assign(assignment: Assignment): void {
     this.discarded = false;
     this.drainTimeoutMs = assignment.drainTimeoutMs;
+    this.mayServeUntilKill = assignment.mayServeUntilKill === true;
     const known = this.assigned;
     this.assigned = known === undefined ? assignment : mergeStopRules(known, assignment);
     // A task from before 0.6.0 that has ended has no record of its volumes, so it cannot restart.
@@ -258,6 +273,10 @@ export class AgentTask {
         return this.started(event, ctx);
       case "exited":
         return this.ended(event, event.stopped || this.stopAsked, ctx);
+      case "ignored-stop":
+        if (this.finalServing?.phase !== "signalled") return undefined;
+        this.finalServing = { ...this.finalServing, phase: "ignored" };
+        return undefined;
       case "checked":
         return this.checked(event, ctx);
       case "paused":
@@ -429,7 +448,7 @@ export class AgentTask {
       this.move("shutdown", ctx, { message: "shutdown" });
       return this.withdraw(ctx);
     }
-    if (this.stopAsked) return;
+    if (this.stopAsked) return this.serveUntilKill(ctx);
     this.health?.stop();
     if (this.drainUntil === undefined && this.serves()) {
       // T4: leave the rotation first. The stop signal follows after the drain delay.
@@ -440,11 +459,26 @@ export class AgentTask {
       this.announce(ctx);
     }
     if (this.drainUntil !== undefined && this.isDraining(this.drainUntil, ctx)) return;
+    if (this.drainUntil !== undefined) this.finalServing = planFinalServing(ctx.now, this.assigned);
     this.drainUntil = undefined;
     this.stopAsked = true;
     this.amend({ inRotation: false, message: "stopping" });
     const graceMs = this.assigned?.stopGraceMs;
     ctx.emit({ kind: "stop", taskId: this.taskId, ...(graceMs === undefined ? {} : { graceMs }) });
+  }
+
+  /** Ends the drain of a task that has ignored its stop signal, and later begins it again. */
+  private serveUntilKill(ctx: TaskContext): void {
+    if (this.finalServing === undefined) return;
+    const isWanted = this.mayServeUntilKill && !this.leaving && !this.discarded;
+    const isAllowed = isWanted && this.health?.state !== "unhealthy";
+    const wasServing = this.isServingUntilKill();
+    this.finalServing = advanceFinalServing(ctx.now, this.finalServing, isAllowed);
+    if (wasServing === this.isServingUntilKill()) return;
+
+    this.latest = withoutWarning(this.latest);
+    this.amend(wasServing ? {} : IGNORES_STOP_WARNING);
+    this.postTask(ctx, wasServing);
   }
 
   /** True until the drain delay is over, and then while the task waits for its open requests. */
@@ -490,7 +524,12 @@ export class AgentTask {
     const isProbed = listTargetPorts(this.assigned).length > 0;
     const unserved = !isProbed || this.assigned.address === undefined;
     if (unserved && !draining) this.updateRotation({ inRotation: true });
-    const task = buildLocalTask(this.assigned, ctx.defaults, { ...this.latest, draining });
+    this.postTask(ctx, draining);
+  }
+
+  private postTask(ctx: TaskContext, draining: boolean): void {
+    const { assigned, latest } = this;
+    const task = assigned && buildLocalTask(assigned, ctx.defaults, { ...latest, draining });
     if (task !== undefined) ctx.emit({ kind: "data-plane", message: { kind: "task", task } });
   }
 
@@ -521,36 +560,6 @@ export class AgentTask {
     this.latest = { ...this.latest, ...details };
     this.statusChanged = true;
   }
-}
-
-/**
- * Describes a running task for the data plane. Returns undefined if the task has no usable address
- * or no process.
- */
-function buildLocalTask(
-  assignment: Assignment,
-  defaults: TaskDefaults,
-  status: Pick<TaskStatus, "pid" | "unhealthy"> & { readonly draining: boolean },
-): LocalTask | undefined {
-  const { taskId, address, networks } = assignment;
-  const { plane } = resolveTaskDefaults(assignment, defaults);
-  const hostAddress = address === undefined ? undefined : toHostAddress(address, plane);
-  if (hostAddress?.ok !== true || status.pid === undefined) return undefined;
-  const udpPorts = listTargetPorts(assignment, "udp");
-  const dnsServers = assignment.spec.process.dns?.servers ?? [];
-  return {
-    taskId,
-    serviceId: serviceId(assignment.serviceId),
-    name: taskName(assignment),
-    hostAddress: hostAddress.value,
-    targetPorts: listTargetPorts(assignment),
-    ...(udpPorts.length === 0 ? {} : { udpPorts }),
-    pid: status.pid,
-    draining: status.draining,
-    ...(status.unhealthy && { unhealthy: true }),
-    ...(networks === undefined ? {} : { networks }),
-    ...(dnsServers.length === 0 ? {} : { dnsServers }),
-  };
 }
 
 /** Takes the fields of `next` that may change while a task runs. Returns `known` if none did. */

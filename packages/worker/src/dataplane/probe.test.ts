@@ -65,6 +65,14 @@ describe("prober", () => {
     expect(probes.last?.verify).to.deep.equal([]);
   });
 
+  it("reports a task again after its drain, but only once its port is open", () => {
+    const probes = inRotation().with(CLOSED);
+    probes.prober.put(probes.now, { ...probes.task, draining: true });
+    probes.put(probes.task);
+    expect(probes.until(1000)).to.deep.equal([]);
+    expect(probes.with(OPEN).until(1100)).to.deep.equal(["1050: in"]);
+  });
+
   it("leaves a draining task alone, and forgets one that is gone", () => {
     const probes = inRotation();
     probes.prober.put(probes.now, { ...probes.task, draining: true });
@@ -212,7 +220,11 @@ class Probes {
     const base = { taskId: WEB, name: "web.1", hostAddress: "127.65.0.5", pid: 42 };
     this.task = { ...base, targetPorts: [3000], draining: false, ...change };
     this.with(first);
-    this.#perform(this.prober.put(this.now, this.task));
+    this.put(this.task);
+  }
+
+  put(task: LocalTask): void {
+    this.#perform(this.prober.put(this.now, task));
   }
 
   with(reading: Omit<PortProbeReading, "port">, port = 3000): this {

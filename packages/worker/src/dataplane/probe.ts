@@ -111,10 +111,10 @@ export class ReadinessProber {
     this.#isServedElsewhere = isServedElsewhere;
   }
 
-  /** Adds a running task, or updates a known one. */
+  /** Adds a running task, or updates a known one. After a drain, the task starts over. */
   put(now: Instant, task: LocalTask): readonly ProbeEffect[] {
     const known = this.#tasks.get(task.taskId);
-    if (known !== undefined) {
+    if (known !== undefined && (task.draining || !known.task.draining)) {
       known.task = task;
       return this.#finish([]);
     }

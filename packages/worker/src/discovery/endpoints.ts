@@ -116,7 +116,9 @@ export class EndpointPublisher {
       this.#tasks.get(taskId) ??
       (targetPorts.length === 0 ? ({ state: "in", draining: false } as const) : undefined);
     // No node routes to a task that was never in rotation, so there is nothing to withdraw.
-    return known === undefined ? [] : this.#put(taskId, { ...known, draining });
+    if (known === undefined) return [];
+    // The task may have closed its ports while it drained, so the next probe decides.
+    return this.#put(taskId, known.draining && !draining ? OUT : { ...known, draining });
   }
 
   /** Handles a report from the data plane. */

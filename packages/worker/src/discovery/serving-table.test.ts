@@ -248,6 +248,7 @@ describe("the endpoints of a node", () => {
     const rotation = own.onDataPlaneReport({ kind: "in-rotation", taskId: t1 });
     expect(rotation).to.deep.equal([{ key: "task/t1", value: "[1,0]" }]);
     expect(announce(true)).to.deep.equal([{ key: "task/t1", value: "[1,1]" }]);
+    expect(announce(false), "after a drain, until the next probe").to.deep.equal(OUT);
     expect(own.onAgentMessage({ kind: "task-gone", taskId: t1 })).to.deep.equal([
       { key: "task/t1" },
     ]);

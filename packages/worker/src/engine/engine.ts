@@ -224,6 +224,8 @@ export type EngineEvent =
       /** Why the engine killed it, with the remedy. */
       readonly killReason?: string;
     }
+  /** The stop signal had no effect, so the task will run until the end of its grace period. */
+  | { readonly kind: "ignored-stop"; readonly taskId: TaskId }
   /** The result of `check`. */
   | ({ readonly kind: "checked"; readonly taskId: TaskId } & HealthCheckResult)
   /** The task was paused or resumed: by `docker pause` or `unpause`, or resumed for a stop. */

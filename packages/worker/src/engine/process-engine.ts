@@ -29,6 +29,7 @@ import { isContainerTask } from "./container/container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
 import { hasContainerStarted, readStartError } from "./container/container-start.ts";
 import { logKillReason, watchEntrypoint } from "./container/entrypoint-watch.ts";
+import { hasIgnoredSignal, STOP_SIGNAL_CHECK_MS } from "./container/ignored-signal.ts";
 import type {
   AdoptedTask,
   EngineEvent,
@@ -510,9 +511,16 @@ export class ProcessEngine implements TaskEngine {
   }
 
   #sendStopSignal(running: RunningEngineTask): void {
-    this.#background("stop", running.tree.taskId, async () => {
+    const { taskId, container } = running.tree;
+    this.#background("stop", taskId, async () => {
       await this.#trees.signal(running.tree, running.stopSignal);
       if (running.paused) await this.#resume(running);
+      if (container === undefined) return;
+      this.#clock.after(STOP_SIGNAL_CHECK_MS, () => {
+        if (running.ending || this.#closed) return;
+        if (hasIgnoredSignal(container, running.stopSignal))
+          this.#emit({ kind: "ignored-stop", taskId });
+      });
     });
   }
 

@@ -11,6 +11,7 @@ import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
 import { mayChangeOwner } from "../volumes/sets/holds.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
+import { ignoresStopSignal } from "./last-tasks.ts";
 import { getTaskRoutingRole } from "./routes.ts";
 import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";
 
@@ -130,7 +131,7 @@ function taskChanged(
 function routeFingerprint(task: Task | undefined): string {
   if (task === undefined) return "";
   const { status, nodeId: on, address } = task;
-  const role = getTaskRoutingRole(task);
+  const role = ignoresStopSignal(task) ? "ignores-stop" : getTaskRoutingRole(task);
   return role === "none" ? "" : `${role} ${on} ${address} ${status.listens?.join() ?? ""}`;
 }
 

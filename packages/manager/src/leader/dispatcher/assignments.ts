@@ -42,6 +42,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { mayUseReserve } from "../scheduler/disk-room.ts";
 import { buildVolumeRules } from "../volumes/assignment.ts";
 import { listTaskSets, mayChangeOwner } from "../volumes/sets/holds.ts";
+import { mayServeUntilKill } from "./last-tasks.ts";
 import { DISPATCH_BATCH_BYTES, DISPATCH_UNACKED_MAX } from "./limits.ts";
 import { TaskFileQueue } from "./task-files.ts";
 
@@ -236,6 +237,7 @@ function buildAssignment(view: ClusterView, task: Task, node: Node): Assignment 
     ...(uncovered && { uncovered }),
     ...(isLonger ? { stopGraceMs } : {}),
     ...(drainTimeoutMs > 0 ? { drainTimeoutMs } : {}),
+    ...(mayServeUntilKill(view, task) && { mayServeUntilKill: true }),
   };
 }
 
@@ -324,5 +326,7 @@ function fingerprint(assignment: Assignment): string {
   const { desired, address, nodeHostname, nodeLabels, reportsUnhealthy } = assignment;
   const labels = Object.entries(nodeLabels).sort(([a], [b]) => compareIds(a, b));
   const fields = [desired, address ?? "", nodeHostname, labels, reportsUnhealthy];
-  return JSON.stringify(assignment.hasStandby ? [...fields, true] : fields);
+  if (assignment.hasStandby) fields.push(true);
+  if (assignment.mayServeUntilKill) fields.push("serves");
+  return JSON.stringify(fields);
 }

@@ -7,7 +7,7 @@
  * commit: `welcome` follows `join-node`, and `status-stored` follows `report-tasks`.
  *
  * Invariants (D1-D3 assignments.ts, D4 routes.ts, D5 broadcast-table.ts, D6-D7 status-queue.ts, D8
- * absence.ts, D12 routes.ts, D13 certificates.ts, D14 restart-wait.ts):
+ * absence.ts, D12 routes.ts, D13 certificates.ts, D14 restart-wait.ts, D15 last-tasks.ts):
  *   D9.  Every node that is ready in the store is watched: it has a connection that sent hello, an
  *        absence with a deadline, or a decision in flight.
  *   D10. A node has at most one current connection: a newer one closes the older.

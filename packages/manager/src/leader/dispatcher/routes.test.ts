@@ -1,9 +1,15 @@
+import { must } from "@skein/common/assert";
 import { FEATURES } from "@skein/common/model/features";
 import { ingressOptionsSchema } from "@skein/common/model/ingress-options";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { expect } from "chai";
 import * as v from "valibot";
-import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
+import {
+  type ServiceShape,
+  SmallCluster,
+  taskSpec,
+} from "../orchestrator/small-cluster.testing.ts";
+import { listAssignments } from "./assignments.ts";
 import { listRoutes } from "./routes.ts";
 
 const PORT = { protocol: "tcp", targetPort: 3000, publishedPort: 8080, mode: "ingress" } as const;
@@ -103,5 +109,73 @@ describe("options in a route", () => {
   it("survive an invalid timeout, which an older manager accepts", () => {
     const options = getOptions({ "skein.half-close-timeout": "never", "skein.protocol": "http" });
     expect(options).to.include({ protocol: "http" }).and.not.have.property("halfCloseTimeoutMs");
+  });
+});
+
+describe("a task that ignores its stop signal (D15)", () => {
+  const IGNORES = { state: "running", inRotation: false, warningCode: "ignores-stop" } as const;
+  const UPDATE = { task: { forceUpdate: 1 } };
+
+  /** Makes the change, which stops the first task. `see` tells what the nodes hear of that task. */
+  function stop(shape: ServiceShape, change: ServiceShape = UPDATE) {
+    const cluster = new SmallCluster();
+    const nodeId = cluster.join("w1");
+    const { status, description } = cluster.node("w1");
+    const session = must(status.session, "a session");
+    const leased = { ...description, namespaces: ["leases"] };
+    cluster.apply({ kind: "describe-node", nodeId, session, description: leased });
+    cluster.create("web", { ports: [PORT], ...shape });
+    cluster.converge();
+    const { id } = cluster.task("web", 1);
+    cluster.change("web", change);
+    cluster.settle();
+    expect(cluster.view.tasks.get(id)?.desired).to.be.oneOf(["shutdown", "remove"]);
+
+    const see = () => ({
+      isAllowed: listAssignments(cluster.view, nodeId).some((one) => one.mayServeUntilKill),
+      isListed: JSON.stringify(listRoutes(cluster.view)).includes(id),
+    });
+    return { cluster, id, see };
+  }
+
+  it("is expected only while its node says so, so that it drains first", () => {
+    const { cluster, id, see } = stop({});
+    expect(see()).to.deep.equal({ isAllowed: true, isListed: false });
+
+    cluster.report(id, IGNORES);
+    const [route] = listRoutes(cluster.view);
+    expect(route?.backends).to.deep.equal([]);
+    expect(route?.expected?.map(({ taskId }) => taskId)).to.include(id);
+
+    cluster.report(id, { state: "running", inRotation: false });
+    expect(see().isListed).to.equal(false);
+  });
+
+  const singleton = { ...taskSpec().process, labels: { "skein.singleton.lease": "10s" } };
+  const cases: Record<string, readonly [ServiceShape, ServiceShape?]> = {
+    "another task serves": [{ replicas: 2 }],
+    "the service is scaled to 0": [{}, { ...UPDATE, replicas: 0 }],
+    "its port changes": [{}, { ...UPDATE, ports: [{ ...PORT, publishedPort: 8081 }] }],
+    "a protection is withdrawn": [
+      { labels: { "skein.http.allow": "10.0.0.0/8" } },
+      { ...UPDATE, labels: {} },
+    ],
+    "it is a singleton": [{ task: { process: singleton } }],
+    "its drain timeout is 0": [{ labels: { "skein.drain-timeout": "0s" } }],
+  };
+  for (const [name, [shape, change]] of Object.entries(cases)) {
+    it(`gets no requests if ${name}`, () => {
+      const { cluster, id, see } = stop(shape, change);
+      cluster.report(id, IGNORES);
+      expect(see()).to.deep.equal({ isAllowed: false, isListed: false });
+    });
+  }
+
+  it("loses its requests when the service is scaled to 0 meanwhile", () => {
+    const { cluster, id, see } = stop({});
+    cluster.report(id, IGNORES);
+    cluster.change("web", { replicas: 0 });
+    cluster.settle();
+    expect(see()).to.deep.equal({ isAllowed: false, isListed: false });
   });
 });

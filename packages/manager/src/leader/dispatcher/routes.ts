@@ -8,6 +8,7 @@
  *       as soon as its own node announces it by gossip. A task that fails its health check, or
  *       has served on a node that is now down, is a "suspect": it gets traffic if no backend does.
  *       A task that its node may start again without a leader is expected too (stopped-tasks.ts).
+ *       So is the last task of a service that ignores its stop signal (last-tasks.ts).
  *   D12. A blue-green service has two sets of tasks, and one set gets the traffic. A single message
  *        switches between them.
  */
@@ -40,6 +41,7 @@ import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isOnTrial } from "../orchestrator/trial.ts";
 import type { TableSource } from "./broadcast-table.ts";
+import { isListedUntilKill } from "./last-tasks.ts";
 import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
 
 export const routeTable: TableSource<ServiceId, ServiceRoute> = {
@@ -125,7 +127,8 @@ export function getTaskRoutingRole({ desired, nodeId, address, status }: Task): 
 
 function resolveRouteRole(view: ClusterView, task: Task): TaskRoutingRole {
   const role = getTaskRoutingRole(task);
-  if (role === "none") return isStoppedWithNode(view, task) ? "expected" : role;
+  if (role === "none")
+    return isStoppedWithNode(view, task) || isListedUntilKill(view, task) ? "expected" : role;
   if (isOnReadyNode(view, task))
     return hasFailedTrial(view, task) ? FAILED_TRIAL_ROLES[role] : role;
   // `inRotation: false` counts too: the task may only have been busy at its last report.
