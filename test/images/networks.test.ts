@@ -207,11 +207,12 @@ for (const uid of selectRows({ full: [NOBODY], long: [undefined] })) {
       }
     });
 
-    it("sends requests to an only task that ignores its stop signal, until it is killed", async () => {
+    it("sends requests to an only task that ignores its stop signal", async () => {
       const published = await findFreePort();
       // As process 1, httpd ignores SIGTERM. The new version handles it, so the cluster stops fast.
       const script =
-        "echo $V >/index.html; [ $V = old ] && exec busybox httpd -f; trap exit TERM; busybox httpd -f & wait";
+        "echo $V >/index.html; [ $V = old ] && exec busybox httpd -f; " +
+        "trap exit TERM; busybox httpd -f & wait";
       const options = ["--env=V=old", `--publish=${published}:80`, "--stop-grace-period=8s"];
       await create("only", "worker-1", ...options, ...IMAGE, "sh", "-c", script);
       const answers = (text: string) =>

@@ -285,7 +285,7 @@ describe("a stop-first update whose successor finds no node (O24)", () => {
   });
 
   for (const returns of [true, false]) {
-    it(`waits for a node that has just gone down, and ${returns ? "returns" : "stays away"}`, () => {
+    it(`waits for a node that is down, and ${returns ? "returns" : "stays away"}`, () => {
       const cluster = start();
       cluster.join("b", { cpus: 8 });
       cluster.down("b");
