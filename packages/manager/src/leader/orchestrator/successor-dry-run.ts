@@ -11,7 +11,12 @@ import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { getNodeLoadCache } from "../scheduler/node-cache.ts";
 import { hostPortKeys } from "../scheduler/node-info.ts";
-import { buildPipeline, passesFilters } from "../scheduler/pipeline.ts";
+import {
+  buildPipeline,
+  explainFilters,
+  type FilterPipeline,
+  passesFilters,
+} from "../scheduler/pipeline.ts";
 import { explainUnscheduledGroup, scheduleTaskGroup } from "../scheduler/place-group.ts";
 import { PlacementTracker } from "../scheduler/placement-tracker.ts";
 import { VolumePlacer } from "../volumes/placement.ts";
@@ -20,6 +25,8 @@ import { isTaskWanted, listSlotStates } from "./slot-state.ts";
 export class SuccessorDryRun {
   readonly #service: Service;
   readonly #tracker: PlacementTracker;
+  /** The successors are identical, so the first one stands for all in the filters. */
+  #pipeline: FilterPipeline | undefined;
   #hasReleasedOthers = false;
   /** Why a successor that could use any node found none. Later ones try only their own node. */
   #noRoom: string | undefined;
@@ -55,14 +62,16 @@ export class SuccessorDryRun {
     const tracker = this.#tracker;
     const first = buildSuccessor(this.#service, old);
     const { mounts } = first.spec.process;
+    this.#pipeline ??= buildPipeline(tracker.view, first);
 
     // Nearly every successor fits where its old task was, and that check visits no other node.
     const own = old.nodeId && tracker.findCandidate(first, old.nodeId);
     const hasVolumes = mounts === undefined || isDeepEqual(mounts, old.spec.process.mounts);
-    if (own && hasVolumes && passesFilters(buildPipeline(tracker.view, first), own)) {
+    if (own && hasVolumes && passesFilters(this.#pipeline, own)) {
       tracker.place(first, own);
       return undefined;
     }
+    if (own && hasVolumes && old.pinnedTo) return explainFilters(this.#pipeline, [own]).error;
     if (this.#noRoom !== undefined) return this.#noRoom;
 
     const group = { first, tasks: [first], spec: first.spec };
