@@ -9,6 +9,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** A server with 1 GiB, at 100 Mbit/s. */
 const SMALL = { budgetBytes: 64 * MIB, bytesPerMs: 12_500, delayMs: 1 };
+const FAR = { ...SMALL, delayMs: 40, hasSlowStart: true };
 const POOL_BYTES = (SMALL.budgetBytes * 9) / 8;
 const REQUEST = { sends: 200 };
 
@@ -116,6 +117,33 @@ describe("streams on a shared link", function () {
 
     await finish(world);
     expect(slowestMs(world.transfers), "five seconds' bytes").to.be.below(5800);
+  });
+
+  it("is as fast as the fixed window for one stream on a long path, also after a pause", async () => {
+    const timeDownloads = async (hasOldPeers: boolean) => {
+      const world = new StreamWorld({ ...FAR, hasOldPeers });
+      // The first opens the link. The second ends within TCP's slow start, and shows too low a rate.
+      const downloads = [2000, 400 * KIB, 5 * MIB, 5 * MIB].map((sends, at) =>
+        world.add("files", 12_000 * at, REQUEST, { sends }),
+      );
+
+      await finish(world);
+      return downloads.map(tookMs);
+    };
+
+    const fixedMs = await timeDownloads(true);
+    for (const [at, ms] of (await timeDownloads(false)).entries()) {
+      expect(ms / (fixedMs[at] ?? 0), `download ${at}`).to.be.below(1.02);
+    }
+  });
+
+  it("gives up the initial window on a long path that is slow", async () => {
+    const world = new StreamWorld({ ...FAR, bytesPerMs: 1250 });
+    for (const at of [500, 20_000]) world.add("files", at, REQUEST, { sends: 5 * MIB });
+    const visits = [3000, 20_500].map((at) => world.add("shop", at, REQUEST, { sends: 2000 }));
+
+    await finish(world);
+    expect(slowestMs(visits)).to.be.below(300);
   });
 
   it("delivers a task's last bytes before its reset, although they wait for the link", async () => {

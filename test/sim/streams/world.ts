@@ -22,6 +22,9 @@ const PERIOD = 251;
 const PATTERN = Buffer.from(Array.from({ length: 65_536 + PERIOD }, (_, at) => at % PERIOD));
 /** Like the data plane's, it is overwritten by the next read. */
 const READ_BUFFER = Buffer.alloc(65_536);
+/** Linux starts with ten segments, and again after this much more than a round trip of silence. */
+const INITIAL_WINDOW_BYTES = 14_480;
+const RESTART_MS = 200;
 const ignore = () => undefined;
 
 /** The program at one end of a connection. */
@@ -136,6 +139,32 @@ export class ModelSocket implements Conn {
   }
 }
 
+/** TCP's congestion window on a path without loss. It doubles after each round that filled it. */
+class SlowStart {
+  readonly #roundTripMs: number;
+  #window = INITIAL_WINDOW_BYTES;
+  #round = { at: 0, bytes: 0 };
+
+  constructor(roundTripMs: number) {
+    this.#roundTripMs = roundTripMs;
+  }
+
+  /** Returns when the last of the bytes may leave. */
+  send(bytes: number, now: number): number {
+    const ageMs = now - this.#round.at;
+    if (ageMs > RESTART_MS + this.#roundTripMs) this.#window = INITIAL_WINDOW_BYTES;
+    if (ageMs >= this.#roundTripMs) this.#round = { at: now, bytes: 0 };
+
+    this.#round.bytes += bytes;
+    while (this.#round.bytes > this.#window) {
+      const { at, bytes: waiting } = this.#round;
+      this.#round = { at: at + this.#roundTripMs, bytes: waiting - this.#window };
+      this.#window *= 2;
+    }
+    return Math.max(now, this.#round.at);
+  }
+}
+
 export interface Transfer {
   readonly service: string;
   readonly at: number;
@@ -150,6 +179,8 @@ export interface WorldOptions {
   readonly delayMs: number;
   /** Each end takes the other for a node of 0.15.0. */
   readonly hasOldPeers?: boolean;
+  /** The link runs over TCP, which starts slowly when it is new or was idle. */
+  readonly hasSlowStart?: boolean;
 }
 
 export class StreamWorld {
@@ -214,13 +245,15 @@ export class StreamWorld {
 
   #createNode(peer: () => MuxLink, open: MuxEvents["open"]) {
     const { clock } = this;
-    const { budgetBytes: limit, bytesPerMs, delayMs } = this.#options;
+    const { budgetBytes: limit, bytesPerMs, delayMs, hasSlowStart } = this.#options;
+    const tcp = hasSlowStart ? new SlowStart(2 * delayMs) : undefined;
     let [freeAt, onWire] = [0, 0];
 
     const send = (bytes: Uint8Array) => {
       onWire += bytes.length;
       this.peak.onWire = Math.max(this.peak.onWire, onWire);
-      freeAt = Math.max(freeAt, clock.now()) + bytes.length / bytesPerMs;
+      const sentAt = tcp?.send(bytes.length, clock.now()) ?? clock.now();
+      freeAt = Math.max(freeAt, sentAt) + bytes.length / bytesPerMs;
       clock.post(freeAt + delayMs, () => {
         onWire -= bytes.length;
         peer().message(this.#options.hasOldPeers ? this.#lowerLevel(bytes) : bytes);

@@ -5,19 +5,25 @@
  *
  * The window follows the link's speed (send-window.ts). It is fixed if the peer knows no marks.
  */
+import { STREAM_WINDOW_BYTES } from "../limits.ts";
 import { type MarkKind, SendWindow } from "./send-window.ts";
 
 /** The fixed window, and the most that a measured one grows to. */
 export const LINK_WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 /** Admits two full frames, so that one travels while the other is confirmed. */
 const LINK_WINDOW_BYTES_MIN = 128 * 1024;
+/** One stream's window, its last frame, and the bytes that have arrived since the last mark. */
+const ONE_STREAM_BYTES = 1.5 * STREAM_WINDOW_BYTES;
 /** Acknowledging every sixteenth of the window needs few frames and is early enough. */
 const ACK_BYTES = LINK_WINDOW_BYTES_MAX / 16;
 
 export class LinkWindow {
   /** The peer is emptying the link to measure it. */
   isHeld = false;
-  readonly #measured = new SendWindow(LINK_WINDOW_BYTES_MIN);
+  readonly #measured = new SendWindow({
+    bytesMin: LINK_WINDOW_BYTES_MIN,
+    streamBytes: ONE_STREAM_BYTES,
+  });
   #inFlight = 0;
   #arrived = 0;
 

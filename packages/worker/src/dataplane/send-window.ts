@@ -8,6 +8,8 @@
  *   S2. A peer that never echoes, such as one of an earlier release, gets one mark and no limit.
  *   S3. The base round trip rises only when both directions are empty. If it included a queue, the
  *       two windows would drive each other up.
+ *   S4. One stream on a long path is not held back until the link proves slow. A rate measured
+ *       during TCP's slow start is far too low, so an initial window applies until then.
  */
 
 /** Admits two full frames of the overlay, so that one travels while the other is confirmed. */
@@ -29,6 +31,16 @@ const RATE_ROUNDS = 3;
 /** A path may get longer, so a busy link is emptied and measured after this many round trips. */
 const BASE_ROUND_TRIPS = 100;
 const BASE_AGE_MS_MAX = 15_000;
+/** The initial window assumes 100 Mbit/s, so that a short path gets only the least window. */
+const INITIAL_BYTES_PER_MS = 12_500;
+/** A queue that lasts this many round trips is not that of TCP's slow start, which takes six. */
+const INITIAL_QUEUE_ROUND_TRIPS = 10;
+
+export interface SendWindowOptions {
+  readonly bytesMin?: number;
+  /** The most that one stream has in flight, if streams have windows of their own (S4). */
+  readonly streamBytes?: number;
+}
 
 /** `hold` is a mark after which the peer sends no frames until the next mark. */
 export type MarkKind = "mark" | "hold";
@@ -48,6 +60,10 @@ export class SendWindow {
   #confirmed: Pick<Mark, "at" | "sent"> = { at: 0, sent: 0 };
   readonly #bytesMin: number;
   #bytes: number;
+  readonly #streamBytes: number;
+  #hasInitialWindow = true;
+  /** Since when the bytes in flight have exceeded the measured window. */
+  #queuedSince: number | undefined;
   /** The shortest round trip since the link was last emptied. */
   #base: { ms: number; readonly at: number } | undefined;
   #phase: "draining" | "measuring" | "sending" = "draining";
@@ -58,9 +74,10 @@ export class SendWindow {
   #receivedInRound = 0;
   #isPeerBusy = false;
 
-  constructor(bytesMin = WINDOW_BYTES_MIN) {
+  constructor({ bytesMin = WINDOW_BYTES_MIN, streamBytes = 0 }: SendWindowOptions = {}) {
     this.#bytesMin = bytesMin;
     this.#bytes = bytesMin;
+    this.#streamBytes = streamBytes;
   }
 
   get isEnforced(): boolean {
@@ -68,8 +85,16 @@ export class SendWindow {
   }
 
   get isOpen(): boolean {
-    if (!this.isEnforced) return true; // S2
-    return this.#phase !== "draining" && this.#sent - this.#confirmed.sent < this.#bytes;
+    if (this.#base === undefined) return true; // S2
+    if (this.#phase === "draining") return false;
+
+    const assumedBytes = WINDOW_GAIN * INITIAL_BYTES_PER_MS * this.#base.ms;
+    const initialBytes = this.#hasInitialWindow ? Math.min(assumedBytes, this.#streamBytes) : 0;
+    return this.#inFlight < Math.max(this.#bytes, initialBytes); // S4
+  }
+
+  get #inFlight(): number {
+    return this.#sent - this.#confirmed.sent;
   }
 
   recordFrame(bytes: number): void {
@@ -91,7 +116,8 @@ export class SendWindow {
     if (this.#phase === "draining" || this.#base === undefined) return undefined; // S2
 
     const ageMsMax = Math.min(BASE_ROUND_TRIPS * (this.#base.ms + SLACK_MS), BASE_AGE_MS_MAX);
-    const isBusy = this.#marks.length > 0 && this.#sent - this.#confirmed.sent >= WINDOW_BYTES_MIN;
+    const isLight = this.isOpen && this.#inFlight < Math.max(WINDOW_BYTES_MIN, this.#streamBytes);
+    const isBusy = this.#marks.length > 0 && !isLight; // S4
     if (this.#phase === "sending" && isBusy && now - this.#base.at > ageMsMax) {
       this.#phase = "draining";
       return this.#addMark("hold", now); // S3
@@ -127,6 +153,16 @@ export class SendWindow {
     this.#rates[0] = Math.max(this.#rates[0] ?? 0, rate);
     const roundTripBytes = Math.max(...this.#rates) * (this.#base.ms + SLACK_MS);
     this.#bytes = Math.max(chooseWindowBytes(roundTripBytes, this.#isPeerBusy), this.#bytesMin);
+
+    this.#reviewInitialWindow(now, this.#base.ms);
+  }
+
+  #reviewInitialWindow(now: number, baseMs: number): void {
+    const isQueued = this.#inFlight >= this.#bytes;
+    this.#queuedSince = isQueued ? (this.#queuedSince ?? now) : undefined;
+
+    const queuedMs = now - (this.#queuedSince ?? now);
+    if (queuedMs > INITIAL_QUEUE_ROUND_TRIPS * (baseMs + SLACK_MS)) this.#hasInitialWindow = false;
   }
 
   #addMark(kind: MarkKind, now: number): MarkKind {
