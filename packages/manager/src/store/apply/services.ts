@@ -169,7 +169,7 @@ export const applyReportTrial: CommandHandler<"report-trial"> = (draft, { servic
   return draft.accept(serviceId);
 };
 
-/** These times are only for display. The supervisor writes 0 for "now", which is filled in here. */
+/** The supervisor writes 0 for "now", which is filled in here. */
 function withTimes(status: UpdateStatus, { wall }: ApplyContext): UpdateStatus {
   const { startedAt, completedAt } = status;
   const completed = completedAt === undefined ? {} : { completedAt: completedAt || wall };
