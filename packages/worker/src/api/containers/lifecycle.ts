@@ -278,9 +278,14 @@ export async function pruneContainers(deps: ContainerDeps, request: RouteRequest
   for (const task of listEndedTasks(deps)) {
     const directory = deps.engine.directory(task.taskId);
     if (!matches(buildContainerLabels(task), task.createdAt) || !hasIdleLayer(directory)) continue;
-    SpaceReclaimed += await measureDiskUsage(locateWritableLayer(directory));
+    const bytes = await measureDiskUsage(locateWritableLayer(directory));
+
+    // Meanwhile the task may have restarted in place, or `docker cp` may have begun to read it.
+    const hasEnded = listEndedTasks(deps).some(({ taskId }) => taskId === task.taskId);
+    if (!hasEnded || !hasIdleLayer(directory)) continue;
     await deleteWritableLayer(directory);
     removed.push(containerId(task.taskId));
+    SpaceReclaimed += bytes;
   }
   return json({ ContainersDeleted: removed.length === 0 ? null : removed, SpaceReclaimed });
 }

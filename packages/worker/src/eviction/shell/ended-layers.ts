@@ -49,9 +49,12 @@ export class EndedLayers {
           : [];
       });
     };
+    const isUnneeded = ({ taskId }: Assignment): boolean =>
+      select("unneeded").some((task) => task.taskId === taskId);
+
     return {
       directory: this.#root,
-      list: () => select("unneeded").flatMap((task) => this.#find(task) ?? []),
+      list: () => select("unneeded").flatMap((task) => this.#find(task, isUnneeded) ?? []),
       isIncomplete: () => select("undecided").length > 0,
     };
   }
@@ -64,17 +67,18 @@ export class EndedLayers {
     );
   }
 
-  #find(assignment: Assignment): EvictableData | undefined {
-    const directory = join(this.#root, assignment.taskId);
+  #find(task: Assignment, isUnneeded: (task: Assignment) => boolean): EvictableData | undefined {
+    const directory = join(this.#root, task.taskId);
     if (!hasIdleLayer(directory)) return undefined;
 
-    const evict = (): Promise<void> => this.#evict(assignment, directory);
-    return { id: assignment.taskId, kind: "layer", path: locateWritableLayer(directory), evict };
+    const evict = async (): Promise<void> => {
+      // While other layers were deleted, the node may have lost its leader and restarted the task.
+      if (isUnneeded(task) && hasIdleLayer(directory)) await this.#evict(task, directory);
+    };
+    return { id: task.taskId, kind: "layer", path: locateWritableLayer(directory), evict };
   }
 
   async #evict(task: Assignment, directory: string): Promise<void> {
-    if (!hasIdleLayer(directory)) return;
-
     this.#evictedAt.set(task.serviceName, Date.now());
     await deleteWritableLayer(directory, join(this.#root, NOTICE_PREFIX + task.serviceName));
     this.#log.write("warn", "writable layer evicted", { task: task.taskId, name: taskName(task) });

@@ -9,8 +9,10 @@ import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import type { AgentTask } from "../../agent/task.ts";
 import { evictBuildCache } from "../../builder/evict-cache.ts";
+import { locateWritableLayer } from "../../engine/container/writable-layer.ts";
 import { listPredecessors } from "../../node/cleanup.ts";
 import type { DiskBackend } from "./disk-meter.ts";
+import { EndedLayers } from "./ended-layers.ts";
 import { Evictor } from "./evictor.ts";
 
 describe("eviction", () => {
@@ -173,6 +175,37 @@ describe("eviction", () => {
       },
     );
     expect(listPredecessors(tasks)).to.have.members([tasks[1]]);
+  });
+
+  it("keeps the layer of a task that has restarted in place since it was chosen", async () => {
+    const root = fs.mkdtempSync(join(tmpdir(), "skein-evict-"));
+    const layer = locateWritableLayer(join(root, "t"));
+    const spec = { process: { labels: {} } };
+    const status = { state: "failed", at: 0 };
+    const task = {
+      assignment: () => ({ taskId: "t", serviceName: "web", desired: "running", spec }),
+      status: () => status,
+    } as unknown as AgentTask;
+    const layers = new EndedLayers(root, silentLog);
+    try {
+      fs.mkdirSync(layer, { recursive: true });
+      const [chosen] = layers
+        .toDataSource(
+          () => [task],
+          () => true,
+        )
+        .list();
+
+      status.state = "running";
+      await chosen?.evict();
+      expect([fs.existsSync(layer), layers.faults().length]).to.deep.equal([true, 0]);
+
+      status.state = "failed";
+      await chosen?.evict();
+      expect([fs.existsSync(layer), layers.faults().length]).to.deep.equal([false, 1]);
+    } finally {
+      fs.rmSync(root, { recursive: true });
+    }
   });
 
   it("takes the oldest of the build cache, and nothing that a build uses", async () => {
