@@ -97,10 +97,12 @@ describe("the writable layers of ended tasks", function () {
   it("are evicted from a full disk, only the largest, which is reported for a day", async () => {
     const [first] = listFiles("alive");
     await bench.cluster.attempt("exec", "blog.1", "touch", "/go");
+    // The evicted layer has another name while it is being deleted.
+    const isSuccessor = (path: string) => path !== first && path.endsWith("/upper/alive");
     await until(
       90_000,
       "a successor runs",
-      async () => listFiles("alive").some((at) => at !== first) && listFiles("junk").length === 0,
+      async () => listFiles("alive").some(isSuccessor) && listFiles("junk").length === 0,
     );
     expect(listFiles("upload")).to.have.length(1);
     await until(30_000, "status reports it", async () =>
