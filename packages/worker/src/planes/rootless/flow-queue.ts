@@ -4,12 +4,17 @@
  *
  * Invariants:
  *   Q1. Each frame leaves once or is dropped, and those of a flow leave in order.
- *   Q2. At most `FLOW_QUEUE_BYTES_MAX` wait. The longest flow makes room.
+ *   Q2. The room grows with the flows, up to `FLOW_QUEUE_BYTES_MAX`. The longest flow makes room.
  *   Q3. A frame that has waited too long is dropped, unless it is among the last of its flow.
  */
 
 /** Bounds the memory of one link's queue. */
-export const FLOW_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
+export const FLOW_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
+const FLOW_QUEUE_BYTES_MIN = 4 * 1024 * 1024;
+/** Each flow adds room for two full frames. TCP backs off for seconds if it loses all of them. */
+const FLOW_ROOM_BYTES = 64 * 1024;
+/** Flows that take turns of their own. Further ones share as many turns, by their hash. */
+const OWN_FLOWS_MAX = 1024;
 /** The longest wait of a frame. The drop makes its sender slow down. */
 export const FLOW_WAIT_MS_MAX = 250;
 /** A longer pause is a stall of either node, which says nothing about the senders' rate. */
@@ -51,7 +56,9 @@ export class FlowQueue {
     this.#advancedAt = now;
   }
 
-  push(id: number, frame: Uint8Array): void {
+  /** `hash` identifies the frame's flow, and is not negative. */
+  push(hash: number, frame: Uint8Array): void {
+    const id = this.#chooseId(hash);
     let flow = this.#flows.get(id);
     if (flow === undefined) {
       flow = { id, frames: [], bytes: 0, credit: QUANTUM_BYTES };
@@ -62,7 +69,9 @@ export class FlowQueue {
     flow.frames.push({ frame, queuedAt: this.#serviceMs });
     flow.bytes += frame.length + FRAME_OVERHEAD_BYTES;
     this.#bytes += frame.length + FRAME_OVERHEAD_BYTES;
-    while (this.#bytes > FLOW_QUEUE_BYTES_MAX) this.#evict(); // Q2
+
+    const room = FLOW_QUEUE_BYTES_MIN + this.#flows.size * FLOW_ROOM_BYTES;
+    while (this.#bytes > Math.min(room, FLOW_QUEUE_BYTES_MAX)) this.#evict(); // Q2
   }
 
   shift(): Uint8Array | undefined {
@@ -84,6 +93,14 @@ export class FlowQueue {
       else this.#old.push(flow);
       if (flow.credit <= 0) flow.credit += QUANTUM_BYTES;
     }
+  }
+
+  #chooseId(hash: number): number {
+    if (this.#flows.has(hash)) return hash;
+
+    // Q1. The flow's earlier frames may wait in the shared one.
+    const sharedId = -1 - (hash % OWN_FLOWS_MAX);
+    return this.#flows.has(sharedId) || this.#flows.size >= OWN_FLOWS_MAX ? sharedId : hash;
   }
 
   #isOverdue({ frames }: Flow): boolean {

@@ -103,18 +103,59 @@ describe("the frames of one link", () => {
       const queue = new FlowQueue(() => (drops += 1));
       const small = ids.map((id, at) => Uint8Array.of(id, at));
       for (const frame of small) {
-        for (let count = 0; count < 10; count += 1) queue.push(9, LARGE);
+        for (let count = 0; count < 20; count += 1) queue.push(9, LARGE);
         queue.push(frame[0] ?? 0, frame);
       }
 
       const left: Uint8Array[] = [];
       for (let frame = queue.shift(); frame; frame = queue.shift()) left.push(frame);
-      expect(left.length + drops).to.equal(11 * ids.length);
+      expect(left.length + drops).to.equal(21 * ids.length);
       expect((left.length - ids.length) * LARGE.length).to.be.at.most(FLOW_QUEUE_BYTES_MAX);
       const byFlow = ([a = 0]: Uint8Array, [b = 0]: Uint8Array): number => a - b;
       expect(left.slice(1, 1 + ids.length).toSorted(byFlow)).to.deep.equal(small.toSorted(byFlow));
     });
     fc.assert(property);
+  });
+
+  it("have room for two of each of 200 downloads, and let any other flow pass (Q2)", () => {
+    const queue = new FlowQueue(expect.fail);
+    const downloads = Array.from({ length: 200 }, (_, port) => createFrame(1000 + port, 32_000));
+    for (const frame of [...downloads, ...downloads]) queue.push(hashFlow(frame), frame);
+    for (const frame of downloads) expect(queue.shift()).to.equal(frame);
+
+    for (let port = 2000; port < 2500; port += 1) {
+      const request = createFrame(port, 100);
+      queue.push(hashFlow(request), request);
+      expect(queue.shift() === request, `from port ${port}`).to.equal(true);
+    }
+  });
+
+  it("keep their order and their bound among thousands of flows (Q1, Q2)", () => {
+    const queue = new FlowQueue(() => undefined);
+    const sent = new Map<Uint8Array, { readonly flow: number; readonly round: number }>();
+    const lastRounds = new Map<number, number>();
+    const take = (count: number): number => {
+      let bytes = 0;
+      for (let left = count; left > 0; left -= 1) {
+        const frame = queue.shift();
+        if (frame === undefined) break;
+        const { flow, round } = sent.get(frame) ?? expect.fail("an unknown frame");
+        if (round <= (lastRounds.get(flow) ?? -1)) expect.fail(`flow ${flow} is out of order`);
+        lastRounds.set(flow, round);
+        bytes += frame.length;
+      }
+      return bytes;
+    };
+
+    for (let round = 0; round < 5; round += 1) {
+      for (let flow = 0; flow < 3000; flow += 1) {
+        const frame = LARGE.subarray(0, 3000);
+        sent.set(frame, { flow, round });
+        queue.push(flow, frame);
+      }
+      if (round < 3) take(2500);
+    }
+    expect(take(Infinity)).to.be.within(FLOW_QUEUE_BYTES_MAX / 2, FLOW_QUEUE_BYTES_MAX);
   });
 
   it("share it by bytes, whatever their size", () => {
@@ -132,6 +173,6 @@ describe("the frames of one link", () => {
     expect(hashFlow(ipv6.with(65, 1))).not.to.equal(hashFlow(ipv6));
     expect(hashFlow(ipv6.with(66, 1))).to.equal(hashFlow(ipv6));
     const bytes = fc.uint8Array({ maxLength: 90, size: "max" });
-    fc.assert(fc.property(bytes, (frame) => hashFlow(frame) < 1024));
+    fc.assert(fc.property(bytes, (frame) => hashFlow(frame) >= 0));
   });
 });

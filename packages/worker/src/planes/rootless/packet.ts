@@ -49,8 +49,8 @@ const SYN = 2;
 const RST = 4;
 const ACK = 16;
 const DESTINATION_UNREACHABLE = 3;
-/** Bounds the flows that a queue tells apart. Those with the same hash share their turns. */
-const FLOW_HASH_BITS = 10;
+/** A request that had the hash of a download would lose its frames with it. */
+const FLOW_HASH_BITS = 30;
 
 /** Returns undefined unless the frame holds a whole, unfragmented UDP datagram over IPv4. */
 export function decodeDatagramFrame(frame: Uint8Array): Datagram | undefined {
