@@ -47,20 +47,27 @@ const FIGURES: readonly Figure[] = [
   ),
 ];
 
-/** The lines limit this load, and not the CPU, so all four sites run at once. */
 export async function benchPhotos(visitors: number): Promise<void> {
-  await withSites(PLACEMENTS.flatMap(planPair), async (sites) => {
-    reportVisits("photos", await visitAll(sites, planWholePages(visitors)), FIGURES);
-  });
+  await visitInTurn("photos", planWholePages(visitors));
 }
 
 export async function benchPhotosCrowd(seconds: number): Promise<void> {
-  const crowd: Crowd = { visitors: 1500, arrivalsPerSecond: 100, secondsMax: seconds };
-  for (const placement of PLACEMENTS) {
-    await withSites(planPair(placement), async (sites) => {
-      reportVisits("photos-crowd", await visitAll(sites, crowd), FIGURES);
+  await visitInTurn("photos-crowd", {
+    visitors: 1500,
+    arrivalsPerSecond: 100,
+    secondsMax: seconds,
+  });
+}
+
+/** Sites that ran together would take each other's CPU and disk, and fail each other's shops. */
+async function visitInTurn(bench: string, crowd: Crowd): Promise<void> {
+  const visits: SiteVisit[] = [];
+  for (const plan of PLACEMENTS.flatMap(planPair)) {
+    await withSites([plan], async (sites) => {
+      visits.push(...(await visitAll(sites, crowd)));
     });
   }
+  reportVisits(bench, visits, FIGURES);
 }
 
 export async function benchPhotosRest(secondsMax: number): Promise<void> {

@@ -15,7 +15,7 @@ import { SUMMARY_ROWS } from "./summary.ts";
 export const BENCHMARKS_PAGE_PATH = "docs/reference/benchmarks.md";
 const RESULTS_PATH = "docs/reference/benchmarks.json";
 /** A benchmark that hangs must not hold up the others. */
-const BENCHMARK_MS_MAX = 900_000;
+const BENCHMARK_MS_MAX = 1_200_000;
 const PUBLISHED = Object.entries(BENCHMARKS).filter(([, { page }]) => page !== undefined);
 
 /** Measures all benchmarks, or the named ones. The others keep their results. Returns problems. */

@@ -12,7 +12,7 @@ another 512 MiB. The first server runs the proxy and PostgreSQL. The gallery, an
 200 MB, run there too, or on a second server at 1 Gbit/s. Skein is installed with its defaults, and
 its tasks are processes with their own networks. nginx has one worker with 10,000 open files, and
 its default buffers, which overflow to disk. Its \`send_timeout\` is raised to five minutes.
-All four sites run at the same time.
+The four sites run one after another.
 
 The shop's customer has a separate line. Every second it sends a request, has the shop query the
 database, and pings ten WebSockets. Each fails after 5 s. A proxy's size is its anonymous memory. Of
@@ -20,8 +20,7 @@ Skein's two proxies on two nodes, the larger counts. An app, the database, a pro
 manager counts as killed if its first process has ended.`;
 
 const CROWD_METHOD = `1,500 visitors arrive at the same sites within 15 s, and all leave at 60 s.
-The line can carry only 3% of their photos in that time, so the question is what else suffers. Skein
-and nginx run at the same time.`;
+The line can carry only 3% of their photos in that time, so the question is what else suffers.`;
 
 const REST_METHOD = `60 visitors load the whole page across two nodes, and leave. The benchmark then
 waits for five minutes, or until each of Skein's proxies is within 50 MiB of its size before the
@@ -34,14 +33,15 @@ still pass through Skein. nginx carries both the downloads and the requests.`;
 
 const FAR_METHOD = `The two servers have a round trip of 80 ms, and use CUBIC. curl downloads from
 the gallery through the first server, in turns of six seconds that include the slow start. A process
-delays the packets, so the plain download shows what that path can carry.`;
+delays the packets, so the plain download shows what that path can carry. A turn is slower if CUBIC
+leaves its slow start early, which happens with either release.`;
 
 const NEEDS: readonly BenchRequirement[] = ["root", "openssl", "pgbench"];
 
 export const SITE_BENCHMARKS: Benchmarks = {
   photos: {
     measures: "A page of photos on a server with 1 GiB, and another app there, beside nginx",
-    argument: { counts: "visitors", full: 150, short: 30 },
+    argument: { counts: "visitors", full: 150, short: 15 },
     needs: [...NEEDS, "nginx"],
     page: {
       title: "A page of photos",
@@ -52,7 +52,7 @@ export const SITE_BENCHMARKS: Benchmarks = {
   },
   "photos-crowd": {
     measures: "What 1,500 visitors of that page get killed, beside nginx",
-    argument: { counts: "seconds", full: 60, short: 25 },
+    argument: { counts: "seconds", full: 60, short: 20 },
     needs: [...NEEDS, "nginx"],
     page: {
       title: "Too many visitors",
@@ -83,7 +83,7 @@ export const SITE_BENCHMARKS: Benchmarks = {
     measures: "One download between distant nodes, in turns with the last release",
     argument: { counts: "rounds", full: 9, short: 3, max: 15 },
     needs: [...NEEDS, "socat", "curl"],
-    page: { title: "A distant download", method: FAR_METHOD },
+    page: { title: "A distant download", method: FAR_METHOD, options: { rounds: 9, short: false } },
     run: async ({ rounds }) => (await import("./downloads.ts")).benchFarDownload(rounds),
   },
 };
