@@ -119,10 +119,10 @@ describe("streams on a shared link", function () {
     expect(slowestMs(world.transfers), "five seconds' bytes").to.be.below(5800);
   });
 
-  it("is as fast as the fixed window for one stream on a long path, also after a pause", async () => {
+  it("matches the fixed window for one stream on a long path, also after a pause", async () => {
     const timeDownloads = async (hasOldPeers: boolean) => {
       const world = new StreamWorld({ ...FAR, hasOldPeers });
-      // The first opens the link. The second ends within TCP's slow start, and shows too low a rate.
+      // The first opens the link. The second ends in TCP's slow start, and shows too low a rate.
       const downloads = [2000, 400 * KIB, 5 * MIB, 5 * MIB].map((sends, at) =>
         world.add("files", 12_000 * at, REQUEST, { sends }),
       );

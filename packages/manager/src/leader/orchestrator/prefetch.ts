@@ -53,8 +53,8 @@ export const listPrefetchingNodes = cacheByService((view, service): readonly Nod
   return listEligibleNodes(view, service).filter(({ id }) => !done.has(id));
 });
 
-/** True if the node of an old task may be unable to start the new version in its place. */
-export function mayLackContent(view: ClusterView, service: Service, task: Task): boolean {
+/** True if the new version may be unable to start in the place of an old task. */
+export function isReplacementInDoubt(view: ClusterView, service: Service, task: Task): boolean {
   if (service.job !== undefined || isRollback(service)) return false;
   const { state, cause } = service.updateStatus ?? {};
   if (state === "paused" && cause === "successor") return true;

@@ -18,7 +18,7 @@ import type { ControllerContext } from "../../store/decision.ts";
 import { hasCurrentFiles } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { mayLackContent } from "./prefetch.ts";
+import { isReplacementInDoubt } from "./prefetch.ts";
 import { isServingOrBusy, isTaskWanted } from "./slot-state.ts";
 import { describeEvidence, isClearlyWorse, isRepair } from "./trial-evidence.ts";
 import { getServingSince, hasFailed, isUnfinished, type SlotProgress } from "./update-phase.ts";
@@ -71,7 +71,7 @@ export function isOnTrial({ trial, taskIndex }: Service, task: Task | undefined)
 /** True if the task's replacement gets the task's version, and not the new one (O23, O24). */
 export function keepsOldVersion(view: ClusterView, service: Service, task: Task): boolean {
   if (task.taskIndex === service.taskIndex || service.traffic) return false;
-  if (!isTrialOpen(service.trial) && !mayLackContent(view, service, task)) return false;
+  if (!isTrialOpen(service.trial) && !isReplacementInDoubt(view, service, task)) return false;
 
   // The new version may be the fix for a crash loop.
   const ranMs = task.stateSince - (task.runningSince ?? task.stateSince);
