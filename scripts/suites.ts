@@ -135,7 +135,7 @@ const ONLY_LONG = [
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
-  "test/production/bad-deployments.test.ts", // test/sim/releases, and test/cli/trial.test.ts
+  "test/production/bad-deployments.test.ts", // test/sim/deployments, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
   "test/production/full-disk.test.ts", // test/failures/disk-full.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
@@ -329,7 +329,7 @@ const LONG: readonly Definition[] = [
       "test/sim/cluster.test.ts",
       "test/sim/raft/raft-only.test.ts",
       "test/sim/recorded-machines.test.ts",
-      "test/sim/releases/*.test.ts",
+      "test/sim/deployments/*.test.ts",
       "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
       "test/sim/streams/streams.test.ts",

@@ -4,6 +4,8 @@
 export interface ProgramFault {
   readonly listensAfterMs?: number;
   readonly crashesAfterMs?: number;
+  /** It answers with 503 for this long after it begins to listen. Only the simulator has this. */
+  readonly warmsUpMs?: number;
   /** It crashes because its heap is full. */
   readonly leaks?: true;
   readonly hasWrongPort?: true;

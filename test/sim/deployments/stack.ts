@@ -1,11 +1,14 @@
 /** Plans the simulators' stack as `skein stack deploy` does. */
 import { must } from "@skein/common/assert";
 import type { YamlTree } from "@skein/common/compose/tree";
+import type { SiteEntry } from "@skein/common/model/site";
 import { fail } from "@skein/common/result";
 import { planStackDeployment } from "@skein/manager/api/stack/deploy";
 import type { Command } from "@skein/manager/store/command";
 import type { ClusterView } from "@skein/manager/store/view";
 import { SHOP_HOST } from "./ingress.ts";
+
+export const STACK = { name: "shop" };
 
 export function describeProgram(role: string, version: number): object {
   return { image: "host", command: [role], environment: { ROLE: role, V: String(version) } };
@@ -26,10 +29,16 @@ export function describeWeb(
   return { ...describeProgram("web", version), deploy };
 }
 
-export function planDeploy(view: ClusterView, newId: () => string, services: object): Command {
+export function planDeploy(
+  view: ClusterView,
+  newId: () => string,
+  file: object,
+  siteEntries: readonly SiteEntry[],
+): Command {
+  const compose = file as YamlTree;
   const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
   const plan = planStackDeployment(
-    { name: "shop", compose: { services } as YamlTree, contents: undefined, note: "deployed" },
+    { name: STACK.name, compose, contents: undefined, note: "deployed", siteEntries },
     { view, newId, secrets, defaultDirectory: "/" },
   );
   if (!plan.ok) throw new Error(plan.error.message);

@@ -17,6 +17,8 @@ export interface Visit {
   readonly port?: number;
   /** Absent: `SHOP_HOST`. */
   readonly host?: string;
+  /** How long the client waits. */
+  readonly timeoutMs?: number;
 }
 
 /** A task's response. Undefined if it refuses the connection. */
@@ -70,8 +72,9 @@ export class SimIngress {
     this.#evidence.sent(clock.now(), watched);
     this.#balancer.count(task, true, 1);
 
-    const isAnswered = response.afterMs < CLIENT_TIMEOUT_MS;
-    clock.after(Math.min(response.afterMs, CLIENT_TIMEOUT_MS), () => {
+    const { timeoutMs = CLIENT_TIMEOUT_MS } = visit;
+    const isAnswered = response.afterMs < timeoutMs;
+    clock.after(Math.min(response.afterMs, timeoutMs), () => {
       this.#balancer.count(task, true, -1);
       const [now, { status }] = [clock.now(), response];
       if (isAnswered) this.#evidence.responded(now, watched, status);

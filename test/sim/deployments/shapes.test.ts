@@ -1,0 +1,154 @@
+/**
+ * Each shape of stack with each kind of release, with and without visitors. The truth is what a
+ * visitor gets from the programs, and never what Skein says.
+ */
+import { must } from "@skein/common/assert";
+import { expect } from "chai";
+import type { Release } from "../../support/bad-releases.ts";
+import { IS_LONG } from "../../support/tier.ts";
+import { repeat } from "./ingress.ts";
+import { describeFile, getPort, type Legacy, type Scenario, SHAPES, SimPrograms } from "./shapes.ts";
+import { SmallSite } from "./small-site.ts";
+
+interface Kind {
+  readonly release: Release;
+  readonly before?: Release;
+  readonly writes?: true;
+  /** Absent if the deployment must fail. `either`: it depends on the shape. */
+  readonly outcome?: "succeeded" | "either";
+}
+
+const CRASH = { crashesAfterMs: 50 };
+const KINDS: Readonly<Record<string, Kind>> = {
+  "is good": { release: {}, outcome: "succeeded" },
+  "crashes at import": { release: { web: CRASH } },
+  "crashes after 15 s": { release: { web: { crashesAfterMs: 15_000 } } },
+  "answers everything with 500": { release: { web: { onRequest: "error" } } },
+  "never answers": { release: { web: { onRequest: "hang" } } },
+  "listens on the wrong port": { release: { web: { hasWrongPort: true } } },
+  "has a worker that dies at once": { release: { worker: CRASH } },
+  "has a worker that dies after 12 s": { release: { worker: { crashesAfterMs: 12_000 } } },
+  "has a migration that fails": { release: { migrate: CRASH } },
+  "warms up with 503 for 10 s": { release: { web: { warmsUpMs: 10_000 } }, outcome: "succeeded" },
+  "has a worker that already crashed": {
+    release: { worker: { crashesAfterMs: 2000 } },
+    before: { worker: { crashesAfterMs: 2000 } },
+  },
+  "writes to its volume and crashes": { release: { web: CRASH }, writes: true },
+};
+const LEGACIES: readonly (Legacy | undefined)[] = [
+  undefined,
+  "a schema that is refused",
+  "a renamed column",
+  "a new password",
+];
+/** The second is a program that boots slowly and ignores SIGTERM. */
+const PACES = [
+  { bootMs: 800, stopMs: 300 },
+  { bootMs: 4000, stopMs: 10_000 },
+];
+
+const VISIT_PAUSE_MS = 250;
+const QUIET_PROBES_MAX = 20;
+/** The site is measured for this long. A crash loop is at another point in each run. */
+const MEASURE = { afterMs: 30_000, requests: 60, pauseMs: 1000, tolerance: 0.15 };
+
+interface Row extends Scenario, Kind {
+  readonly name: string;
+  readonly hasTraffic: boolean;
+}
+
+/** A shape gets the worker, migration or volume that the release needs. */
+function listRows(shapeName: string, kindName: string): readonly Row[] {
+  const kind = must(KINDS[kindName], kindName);
+  const { worker, migrate } = kind.release;
+  const shape = {
+    ...(worker && { hasWorker: true }),
+    ...(migrate && ({ migrates: "in a job" } as const)),
+    ...(kind.writes && { hasUploads: true }),
+    ...SHAPES[shapeName],
+  };
+  return PACES.flatMap((pace) =>
+    LEGACIES.flatMap((legacy) =>
+      [true, false].map((hasTraffic) => {
+        const traits = [legacy, hasTraffic ? "visitors" : "quiet", `boots in ${pace.bootMs} ms`];
+        const name = [shapeName, kindName, ...traits].filter(Boolean).join(", ");
+        return { ...kind, ...pace, shape, legacy, hasTraffic, name };
+      }),
+    ),
+  );
+}
+
+function runRow(row: Row, update?: object) {
+  const programs = new SimPrograms(row);
+  const site = new SmallSite(["n1"], programs.load);
+  const { clock } = site;
+  let visits = 0;
+  const visit = (): boolean => {
+    const request = { client: `c${visits++}`, target: "/", port: getPort(row.shape) };
+    return must(site.listIngresses().get("n1"), "a node").send(request);
+  };
+
+  site.deploy(describeFile(row, 1, update));
+  for (const worker of row.before ? site.list("worker") : []) site.exit(worker, 1);
+  clock.runFor(10_000);
+  expect(visit(), "version 1 answers").to.equal(true);
+  let hasVisitors = row.hasTraffic;
+  repeat(
+    clock,
+    () => (hasVisitors ? VISIT_PAUSE_MS : Number.MAX_SAFE_INTEGER),
+    () => visit(),
+  );
+  clock.runFor(row.hasTraffic || row.before ? 30_000 : 330_000);
+
+  site.deploy(describeFile(row, 2, update));
+  const { revisions } = site.stack;
+  hasVisitors = false;
+
+  clock.runFor(MEASURE.afterMs);
+  let answered = 0;
+  for (let sent = 0; sent < MEASURE.requests; sent += 1) {
+    answered += Number(visit());
+    clock.runFor(MEASURE.pauseMs);
+  }
+  const uptime = answered / MEASURE.requests;
+  return { site, programs, revisions, uptime };
+}
+
+/** Returns the rules that the run breaks. */
+function checkRow(row: Row): readonly string[] {
+  const { site, programs, revisions, uptime } = runRow(row);
+  const { outcome, failure } = must(revisions[1], "the deployment's revision");
+  const versions = site.list("web").map(({ version }) => version);
+  const faults: string[] = [];
+
+  const expected = row.outcome ?? "failed";
+  if (expected !== "either" && outcome !== expected) faults.push(`it has ${outcome}`);
+  if (outcome === "succeeded" && uptime < 1) faults.push("it has succeeded, but the site fails");
+
+  const mayGoBack = programs.isOldVersionUsable && !row.writes;
+  if (mayGoBack && uptime < 1) faults.push("the old version works, but does not serve");
+  if (row.writes && /2.*1/.test(site.listStarts("web").join())) faults.push("old code got new files");
+
+  const paused = uptime < 1 ? runRow(row, { failure_action: "pause" }).uptime : 1;
+  if (uptime < paused - MEASURE.tolerance) faults.push(`a pause would have served ${paused}`);
+
+  if (site.forwards > 1) faults.push("it went forward twice");
+  const isCheap = row.hasTraffic || outcome !== "succeeded" || row.release.web || site.poller.probes <= QUIET_PROBES_MAX;
+  if (!isCheap) faults.push(`it sent ${site.poller.probes} probes`);
+
+  const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
+  if (process.env.ALL) console.log(row.name, "=>", outcome, failure?.wentForward ? "FORWARD" : "", failure?.undo?.map((u) => u.service.slice(5)+":"+u.action).join(), versions.join(), uptime.toFixed(2), paused.toFixed(2), revisions.at(-1)?.site?.state, site.poller.probes);
+  return faults.map((fault) => `${row.name}: ${fault}; ${end}`);
+}
+
+describe("a simulated deployment", () => {
+  Object.keys(KINDS).forEach((kind, kindAt) => {
+    it(`that ${kind} ends well in every shape`, () => {
+      const rows = Object.keys(SHAPES).flatMap((shape) => listRows(shape, kind));
+      const chosen = rows.filter(({name}, at) => process.env.ROW ? new RegExp(process.env.ROW).test(name) : IS_LONG || (at + kindAt) % 7 === 0);
+      const faults = chosen.flatMap(checkRow);
+      expect(faults.length, `\n${faults.join("\n")}\n`).to.equal(0);
+    });
+  });
+});
