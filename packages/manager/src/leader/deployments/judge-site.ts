@@ -3,7 +3,7 @@
  * site-watcher.ts collects the requests.
  */
 import type { SiteEntry, SiteReport, SiteResult } from "@skein/common/model/site";
-import type { RequestTally } from "@skein/common/model/trial";
+import { isTrialOpen, type RequestTally } from "@skein/common/model/trial";
 import {
   addTallies,
   FAILURES_MIN,
@@ -11,9 +11,10 @@ import {
   failsMostly,
   NO_REQUESTS,
 } from "../orchestrator/trial-evidence.ts";
-import type { DeploymentState } from "./observe.ts";
+import { listDependencies } from "./changes.ts";
+import type { DeploymentState, ServiceProgress } from "./observe.ts";
 import { findOutage } from "./outages.ts";
-import { formatEntry } from "./site-entries.ts";
+import { formatEntry, listEntryOwners } from "./site-entries.ts";
 import { getLastStart, getLastStop, getVersionStamp, isStackSettled } from "./versions.ts";
 
 /** How long an entry without probes may take to get its first visitors. */
@@ -85,10 +86,25 @@ export function isSiteDown(state: DeploymentState): boolean | undefined {
 
   const entries = readEntries(state).filter(({ wasUp }) => wasUp);
   const failing = entries.filter(({ recent }) => failsMostly(recent));
-  if (failing.some(({ recent }) => recent.failures >= FAILURES_MIN)) return true;
+  if (failing.some(({ recent }) => recent.failures >= FAILURES_MIN)) return !mayWarmUp(state);
 
   const isKnown = entries.every(({ isEnough, recent }) => isEnough || recent.requests > 0);
   return entries.length > 0 && failing.length === 0 && isKnown ? false : undefined;
+}
+
+/** True if a sound service that is still on trial may explain the errors. Its trial will tell. */
+function mayWarmUp(state: DeploymentState): boolean {
+  const { view, stack, deployment, services } = state;
+  const awaited = (deployment.baseline?.entries ?? [])
+    .flatMap((entry) => listEntryOwners(view, stack, entry))
+    .flatMap(({ spec }) => [spec.name, ...listDependencies(spec)]);
+  const mayAnswer = ({ change, tasks }: ServiceProgress): boolean =>
+    awaited.includes(change.name) || tasks.some(({ status }) => status.listens?.length);
+
+  const isExplained = services.some((row) => row.rollout.state === "failed" && mayAnswer(row));
+  return services
+    .filter(({ service, rollout }) => rollout.state === "progressing" && isTrialOpen(service.trial))
+    .some((row) => !isExplained || mayAnswer(row));
 }
 
 function describeSite(entries: readonly EntryEvidence[]): SiteResult {
