@@ -75,7 +75,11 @@ function isOver({ status }: Task): boolean {
   return isTerminal(status.state);
 }
 
-/** True once every trial has ended, and no service waits, starts its first task or migrates. */
+/**
+ * True once every trial has ended, and no service waits, starts its first task or migrates. Old
+ * tasks must have ended too: a migration may have broken them, and their errors would be blamed on
+ * the new version.
+ */
 export function isStackSettled({ view, services }: DeploymentState): boolean {
   return services.every((row) => {
     const { service, rollout, isAdvancing, tasks } = row;
@@ -83,7 +87,9 @@ export function isStackSettled({ view, services }: DeploymentState): boolean {
     if (!isAdvancing) return rollout.state !== "progressing";
 
     const isPastTrial = service.trial !== undefined && !isTrialOpen(service.trial);
-    return rollout.state === "complete" || (rollout.cause === "updating" && isPastTrial);
+    const isMonitored =
+      rollout.cause === "updating" && isPastTrial && runsOnlyNewVersion(view, row);
+    return rollout.state === "complete" || isMonitored;
   });
 }
 
