@@ -79,10 +79,14 @@ export function readEntries(state: DeploymentState): readonly EntryEvidence[] {
   });
 }
 
+/** True if no entry was up before the deployment, so that none can fail it. */
+export function wasSiteDown({ deployment }: DeploymentState): boolean {
+  return deployment.baseline?.entries.some(({ wasUp }) => wasUp) !== true;
+}
+
 /** For a service that has just failed. Undefined while the requests since then are too few. */
 export function isSiteDown(state: DeploymentState): boolean | undefined {
-  const watched = state.deployment.baseline?.entries.some(({ wasUp }) => wasUp) === true;
-  if (!watched) return false;
+  if (wasSiteDown(state)) return false;
 
   const entries = readEntries(state).filter(({ wasUp }) => wasUp);
   const failing = entries.filter(({ recent }) => failsMostly(recent));

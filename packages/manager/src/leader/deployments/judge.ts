@@ -30,7 +30,7 @@ import {
   listRolloutTimes,
   type ServiceProgress,
 } from "./observe.ts";
-import { compareWithNewVersion, mayGoForward } from "./plan-forward.ts";
+import { compareWithNewVersion, hasUndoneRepair, mayGoForward } from "./plan-forward.ts";
 
 export type Verdict =
   | { readonly kind: "wait"; readonly until: readonly number[] }
@@ -95,12 +95,14 @@ function judgeRollback(state: DeploymentState, rollback: AutomaticRollback): Ver
   const isFinishing = rollback.finishing.length > 0;
   const verdict = judgeSite(state, hasGoneBack || isFinishing || wentForward === true);
   if (verdict.kind === "open") return wait(state, verdict.until);
+
+  const canGoForward = !wentForward && mayGoForward(state, undo);
   if (verdict.kind === "passed") {
+    if (canGoForward && hasUndoneRepair(state)) return { kind: "go-forward" };
     return listOpenServices(state).length > 0 ? wait(state) : { kind: "end", site: verdict.site };
   }
 
   const newVersion = compareWithNewVersion(state, verdict.entry.recent);
-  const canGoForward = !wentForward && mayGoForward(state, undo);
   if (canGoForward && newVersion === "better") return { kind: "go-forward" };
 
   if (isFinishing) return judgeFailure(state, describeSiteFailure(state, verdict.entry).failure);

@@ -7,8 +7,15 @@ import { type DeploymentChange, findLastFailure, type UndoRow } from "@skein/com
 import type { RequestTally } from "@skein/common/model/trial";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext } from "../../store/decision.ts";
-import { getFailureRate } from "../orchestrator/trial-evidence.ts";
+import {
+  addTallies,
+  FAILURES_MIN,
+  failsMostly,
+  getFailureRate,
+  NO_REQUESTS,
+} from "../orchestrator/trial-evidence.ts";
 import { findChangedService, isSameVersion, runsOnce, withScaleOf } from "./changes.ts";
+import { readEntries, wasSiteDown } from "./judge-site.ts";
 import type { DeploymentState } from "./observe.ts";
 import {
   buildCreateStep,
@@ -28,6 +35,17 @@ export function compareWithNewVersion(
   const tried = deployment.observed?.site?.tried;
   if (tried === undefined || tried.requests === 0) return "unknown";
   return getFailureRate(tried) + RATE_GAIN_MIN <= getFailureRate(now) ? "better" : "no-better";
+}
+
+/** True if the site was down before, answered on the new version, and is down again. */
+export function hasUndoneRepair(state: DeploymentState): boolean {
+  if (!state.deployment.baseline?.trialMs || !wasSiteDown(state)) return false;
+
+  const now = readEntries(state)
+    .map(({ recent }) => recent)
+    .reduce(addTallies, NO_REQUESTS);
+  const isDownAgain = failsMostly(now) && now.failures >= FAILURES_MIN;
+  return isDownAgain && compareWithNewVersion(state, now) === "better";
 }
 
 /** False if nothing went back, if a migration has not completed, or if a user has taken over. */

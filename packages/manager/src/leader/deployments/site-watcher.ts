@@ -18,6 +18,7 @@ import {
   failsMostly,
   NO_REQUESTS,
 } from "../orchestrator/trial-evidence.ts";
+import { wasSiteDown } from "./judge-site.ts";
 import type { DeploymentState } from "./observe.ts";
 import {
   buildProbeOrder,
@@ -92,6 +93,7 @@ export class SiteWatcher {
 
     let tried = this.#tried ?? deployment.observed?.site?.tried ?? NO_REQUESTS;
     const probes: SiteProbeOrder[] = [];
+    const wasDown = wasSiteDown(state);
     const entries = (deployment.baseline?.entries ?? []).map((entry) => {
       const owners = listEntryOwners(view, stack, entry);
       const window = this.#getWindow(entry);
@@ -101,7 +103,7 @@ export class SiteWatcher {
       const rows = isNewStamp ? [] : selectEntryCounts(owners, entry, grown);
       const sample = rows.map(toTally).reduce(addTallies, window.probed);
       addSample(window, { ...sample, at: now });
-      if (entry.wasUp && isOnNewVersion(state)) tried = addTallies(tried, sample);
+      if ((entry.wasUp || wasDown) && isOnNewVersion(state)) tried = addTallies(tried, sample);
 
       const stalled = entry.hasLongPolls ? 0 : rows.reduce((sum, row) => sum + row.stalled, 0);
       const recent = window.samples.reduce(addTallies, { requests: stalled, failures: stalled });
