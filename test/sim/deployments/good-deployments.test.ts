@@ -1,119 +1,134 @@
-/** How often a trial stops a version that is as good as the old one. */
+/** How often the cluster undoes a version that is as good as the old one. */
 import { must } from "@skein/common/assert";
-import type { TaskId } from "@skein/common/ids";
-import { listRoutes } from "@skein/manager/leader/dispatcher/routes";
-import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.testing";
-import { TRIAL_POLL_MS, TrialCounter } from "@skein/manager/leader/orchestrator/trial-counter";
-import { superviseUpdates } from "@skein/manager/leader/orchestrator/update";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
-import { SimClock } from "../sim-clock.ts";
+import type { SimClock } from "../sim-clock.ts";
 import { SimRandom } from "../sim-random.ts";
-import { repeat, type SimApp, SimIngress } from "./ingress.ts";
-import { describeWeb, planDeploy } from "./stack.ts";
+import { repeat, type Visit } from "./ingress.ts";
+import { describeFile, getPort, type Scenario, SHAPES, SimPrograms } from "./shapes.ts";
+import { SmallSite } from "./small-site.ts";
 
-const RELEASES = IS_LONG ? 10_000 : 100;
+const DEPLOYMENTS = IS_LONG ? 10_000 : 100;
 const NODES = ["n1", "n2", "n3"];
 const POLICIES = ["prefer-local", "round-robin", "least-connections", "source-hash"];
-/** The site has visitors for this long before the release. */
-const LEAD_MS = 6000;
+/** The site has visitors for this long before the deployment. */
+const LEAD_MS = 15_000;
+const LONG_POLL_MS = 25_000;
+
+/** `outside`: something fails that the cluster does not run, such as another company's API. */
+type Outage = "none" | "database" | "node" | "outside";
+
+interface Result {
+  readonly seed: number;
+  readonly outcome: "succeeded" | "left in place" | "undone";
+  /** An outside outage hit a site that had no old task to compare. */
+  readonly isAmbiguous: boolean;
+  readonly isSeen: boolean;
+}
 
 /** Every trouble but the warm-up hits both versions alike. */
-function drawApp(random: SimRandom, clock: SimClock, isNew: (task: TaskId) => boolean): SimApp {
+function drawScenario(random: SimRandom, isOut: () => boolean): Scenario {
+  const shape = random.pick(Object.values(SHAPES));
+  const ours = shape.ours && { replicas: random.pick([1, 3, 6]), policy: random.pick(POLICIES) };
   const errorPercent = random.pick([0, 0, 1, 2, 10, 50]);
   const slowPercent = random.pick([0, 0, 5, 30]);
-  const warmAt = LEAD_MS + random.pick([0, 0, 2500]);
-  const outageAt = random.once(3) ? random.below(LEAD_MS + 20_000) : Infinity;
-  const outageEnd = outageAt + random.between(1000, 20_000);
-  const outage = random.pick([5, 3000, Infinity]);
+  const outageMs = random.pick([5, 3000, Infinity]);
 
-  return (task, { target }) => {
-    const now = clock.now();
-    if (isNew(task) && now < warmAt) return { status: 503, afterMs: 1 };
-    if (now >= outageAt && now < outageEnd) return { status: 500, afterMs: outage };
+  const serve = ({ target }: Visit) => {
+    if (isOut()) return { status: 500, afterMs: outageMs };
     if (target === "/missing") return { status: 404, afterMs: 1 };
+    if (target === "/events") return { status: 200, afterMs: LONG_POLL_MS };
     const fails = target === "/broken" || random.below(100) < errorPercent;
     const afterMs = random.below(random.below(100) < slowPercent ? 12_000 : 100);
     return { status: fails ? 500 : 200, afterMs };
   };
+  return {
+    shape: { ...shape, ...(ours && { ours }) },
+    release: { web: { warmsUpMs: random.pick([0, 0, 2500]) } },
+    bootMs: random.pick([300, 1000, 4000]),
+    stopMs: random.pick([100, 1000, 10_000]),
+    serve,
+  };
 }
 
-function startVisitors(random: SimRandom, clock: SimClock, nodes: readonly SimIngress[]): void {
-  const meanPauseMs = 1000 / random.pick([0.2, 1, 4, 4, 20, 50]);
+function startVisitors(random: SimRandom, clock: SimClock, send: (visit: Visit) => void): void {
+  const perSecond = random.pick([0, 0, 0.2, 1, 4, 4, 20]);
+  if (perSecond === 0) return;
   const clients = random.pick([1, 10, 1000]);
   const pages = ["/", "/", "/cart", "/search", "/missing"];
   repeat(
     clock,
-    () => random.below(2 * meanPauseMs),
-    () => {
-      random.pick(nodes).send({ client: `c${random.below(clients)}`, target: random.pick(pages) });
-    },
+    () => random.below(2000 / perSecond),
+    () => send({ client: `c${random.below(clients)}`, target: random.pick(pages) }),
   );
+
+  const poll = () => send({ client: random.id(), target: "/events", timeoutMs: 2 * LONG_POLL_MS });
+  if (random.once(4)) repeat(clock, () => random.below(4000), poll);
 
   // One client retries a request that no version can answer.
   if (!random.once(3)) return;
-  const [entry, pauseMs] = [random.pick(nodes), random.pick([100, 1000])];
-  const visit = { client: random.id(), target: "/broken" };
-  clock.after(random.below(20_000), () =>
-    repeat(
-      clock,
-      () => pauseMs,
-      () => entry.send(visit),
-    ),
-  );
+  const pauseMs = random.pick([100, 1000]);
+  const retry = () => send({ client: "bot", target: "/broken" });
+  clock.after(random.below(LEAD_MS + 20_000), () => repeat(clock, () => pauseMs, retry));
 }
 
-/** Returns the requests that the trial saw, or undefined if it stopped the release. */
-function runRelease(seed: number): number | undefined {
-  const [random, clock, cluster] = [new SimRandom(seed), new SimClock(), new SmallCluster()];
-  cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
-  for (const name of NODES) cluster.join(name);
-  const getWeb = () => must(cluster.view.serviceByName("shop_web"), "web");
-  const isNew = (id: TaskId) =>
-    cluster.view.tasks.get(id)?.spec.process.env.includes("V=2") === true;
-  const app = drawApp(random, clock, isNew);
-  const nodes = new Map(NODES.map((name) => [name, new SimIngress(clock, name, app)]));
+function runDeployment(seed: number): Result {
+  const random = new SimRandom(seed);
+  let isOut = false;
+  const scenario = drawScenario(random, () => isOut);
+  const programs = new SimPrograms(scenario);
+  const site = new SmallSite(NODES, programs.load);
+  const { clock } = site;
+  site.deploy(describeFile(scenario, 1));
 
-  const [replicas, policy] = [random.pick([1, 3, 6]), random.pick(POLICIES)];
-  const deploy = (version: number): void => {
-    cluster.apply(
-      planDeploy(cluster.view, cluster.newId, { web: describeWeb(version, replicas, { policy }) }),
-    );
-    cluster.converge();
-    for (const node of nodes.values()) node.setRoutes(listRoutes(cluster.view));
-  };
-  deploy(1);
-  startVisitors(random, clock, [...nodes.values()]);
-  clock.runFor(LEAD_MS);
-  deploy(2);
+  const port = getPort(scenario.shape);
+  const send = (visit: Visit) =>
+    site
+      .listIngresses()
+      .get(random.pick(NODES))
+      ?.send({ ...visit, port });
+  send({ client: "owner", target: "/" });
+  startVisitors(random, clock, send);
 
-  const counter = new TrialCounter();
-  while (getWeb().updateStatus?.state === "updating" && !getWeb().trial?.ended) {
-    const counters = new Map([...nodes].map(([name, node]) => [name, node.readCounters()]));
-    for (const command of counter.count(cluster.view, cluster.now, counters))
-      cluster.apply(command);
-    cluster.run(superviseUpdates);
-    clock.runFor(TRIAL_POLL_MS);
-    cluster.advance(TRIAL_POLL_MS);
-  }
-  const { trial } = getWeb();
-  return trial?.ended && (trial.evidence?.new.requests ?? 0);
-}
-
-describe("good releases in the simulator", function () {
-  this.timeout(this.timeout() + RELEASES * 200);
-
-  it("survive an outage that begins while the new task warms up", () => {
-    expect([710, 1382, 1597, 1838, 1878].map(runRelease)).not.to.include(undefined);
+  const outage = random.pick<Outage>(["none", "none", "none", "database", "node", "outside"]);
+  const forMs = random.between(1000, 20_000);
+  clock.after(random.below(LEAD_MS + 25_000), () => {
+    if (outage === "node") site.loseNode(random.pick(NODES), forMs);
+    if (outage === "database") programs.crashDatabase(site, forMs);
+    isOut = outage === "outside";
+    clock.after(forMs, () => {
+      isOut = false;
+    });
   });
+  clock.runFor(LEAD_MS);
+  site.deploy(describeFile(scenario, 2));
 
-  it(`are stopped in at most 0.2 % of ${RELEASES} trials`, () => {
-    const results = Array.from({ length: RELEASES }, (_, at) => runRelease(at + 1));
-    const stopped = results.flatMap((seen, at) => (seen === undefined ? at + 1 : []));
-    console.log(`    ${stopped.length} of ${RELEASES} were stopped`);
+  const { failure, site: seen } = must(site.stack.revisions[1], "the deployment's revision");
+  const hasGoneBack = failure?.wentForward || failure?.undo?.some((row) => row.action !== "stayed");
+  const failed = hasGoneBack ? "undone" : "left in place";
+  if (failure && process.env.ALL) console.log(seed, failed, outage, forMs, JSON.stringify(scenario.shape), scenario.bootMs, scenario.stopMs, failure.service, failure.reason);
+  return {
+    seed,
+    outcome: failure ? failed : "succeeded",
+    isAmbiguous: outage === "outside" && scenario.shape.ours === undefined,
+    isSeen: seen?.state === "answers",
+  };
+}
 
-    expect(stopped, `seeds ${stopped}`).to.have.length.of.at.most(RELEASES / 500);
-    expect(results.filter((seen = 0) => seen >= 10)).to.have.length.above(RELEASES / 3);
+describe("good deployments in the simulator", function () {
+  this.timeout(this.timeout() + DEPLOYMENTS * 500);
+
+  it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs`, () => {
+    const results = process.env.SEEDS ? process.env.SEEDS.split(",").map(Number).map(runDeployment) : Array.from({ length: Number(process.env.N ?? DEPLOYMENTS) }, (_, at) => runDeployment(at + 1+Number(process.env.FROM ?? 0)));
+    const failed = results.filter(({ outcome }) => outcome !== "succeeded");
+    const wrong = failed.filter(({ isAmbiguous }) => !isAmbiguous);
+    const undone = wrong.filter(({ outcome }) => outcome === "undone").length;
+    const ambiguous = results.filter(({ isAmbiguous }) => isAmbiguous).length;
+    console.log(`    ${undone} were undone, and ${wrong.length - undone} failed in place`);
+    console.log(`    so did ${failed.length - wrong.length} of ${ambiguous} with an outage that looks like a bad version`);
+
+    const seeds = wrong.map(({ seed }) => seed);
+    expect(seeds, `seeds ${seeds}`).to.have.length.of.at.most(DEPLOYMENTS / 500);
+    expect(results.filter(({ isSeen }) => isSeen)).to.have.length.above(DEPLOYMENTS * 0.7);
   });
 });

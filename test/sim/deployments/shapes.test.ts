@@ -14,13 +14,12 @@ interface Kind {
   readonly release: Release;
   readonly before?: Release;
   readonly writes?: true;
-  /** Absent if the deployment must fail. `either`: it depends on the shape. */
-  readonly outcome?: "succeeded" | "either";
+  readonly succeeds?: true;
 }
 
 const CRASH = { crashesAfterMs: 50 };
 const KINDS: Readonly<Record<string, Kind>> = {
-  "is good": { release: {}, outcome: "succeeded" },
+  "is good": { release: {}, succeeds: true },
   "crashes at import": { release: { web: CRASH } },
   "crashes after 15 s": { release: { web: { crashesAfterMs: 15_000 } } },
   "answers everything with 500": { release: { web: { onRequest: "error" } } },
@@ -29,10 +28,14 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "has a worker that dies at once": { release: { worker: CRASH } },
   "has a worker that dies after 12 s": { release: { worker: { crashesAfterMs: 12_000 } } },
   "has a migration that fails": { release: { migrate: CRASH } },
-  "warms up with 503 for 10 s": { release: { web: { warmsUpMs: 10_000 } }, outcome: "succeeded" },
+  "warms up with 503 for 10 s": { release: { web: { warmsUpMs: 10_000 } }, succeeds: true },
   "has a worker that already crashed": {
     release: { worker: { crashesAfterMs: 2000 } },
     before: { worker: { crashesAfterMs: 2000 } },
+  },
+  "repairs the site and crashes after 15 s": {
+    release: { web: { crashesAfterMs: 15_000 } },
+    before: { web: { onRequest: "error" } },
   },
   "writes to its volume and crashes": { release: { web: CRASH }, writes: true },
 };
@@ -49,7 +52,7 @@ const PACES = [
 ];
 
 const VISIT_PAUSE_MS = 250;
-const QUIET_PROBES_MAX = 20;
+const PROBES_MAX = 12;
 /** The site is measured for this long. A crash loop is at another point in each run. */
 const MEASURE = { afterMs: 30_000, requests: 60, pauseMs: 1000, tolerance: 0.15 };
 
@@ -90,9 +93,10 @@ function runRow(row: Row, update?: object) {
   };
 
   site.deploy(describeFile(row, 1, update));
-  for (const worker of row.before ? site.list("worker") : []) site.exit(worker, 1);
-  clock.runFor(10_000);
   expect(visit(), "version 1 answers").to.equal(true);
+  // The tasks that replace these get the faults of `before`.
+  for (const role of Object.keys(row.before ?? {}))
+    for (const process of site.list(role)) site.exit(process, 1);
   let hasVisitors = row.hasTraffic;
   repeat(
     clock,
@@ -115,6 +119,16 @@ function runRow(row: Row, update?: object) {
   return { site, programs, revisions, uptime };
 }
 
+/**
+ * Only beside old tasks. A long warm-up is clearly worse than they are, and a trial ends before a
+ * late crash if they fail most requests.
+ */
+function mayEndEitherWay({ shape, release: { web }, before, legacy, hasTraffic }: Row): boolean {
+  const failsOld = before?.web || legacy === "a renamed column" || legacy === "a new password";
+  const endsEarly = Boolean(failsOld) && hasTraffic && (web?.crashesAfterMs ?? 0) > 10_000;
+  return shape.ours !== undefined && (web?.warmsUpMs !== undefined || endsEarly);
+}
+
 /** Returns the rules that the run breaks. */
 function checkRow(row: Row): readonly string[] {
   const { site, programs, revisions, uptime } = runRow(row);
@@ -122,11 +136,11 @@ function checkRow(row: Row): readonly string[] {
   const versions = site.list("web").map(({ version }) => version);
   const faults: string[] = [];
 
-  const expected = row.outcome ?? "failed";
-  if (expected !== "either" && outcome !== expected) faults.push(`it has ${outcome}`);
-  if (outcome === "succeeded" && uptime < 1) faults.push("it has succeeded, but the site fails");
+  const expected = row.succeeds ? "succeeded" : "failed";
+  if (outcome !== expected && !mayEndEitherWay(row)) faults.push(`it has ${outcome}`);
+  if (row.succeeds && outcome === "succeeded" && uptime < 1) faults.push("it has succeeded, but the site fails");
 
-  const mayGoBack = programs.isOldVersionUsable && !row.writes;
+  const mayGoBack = programs.isOldVersionUsable && !row.writes && !row.before?.web;
   if (mayGoBack && uptime < 1) faults.push("the old version works, but does not serve");
   if (row.writes && /2.*1/.test(site.listStarts("web").join())) faults.push("old code got new files");
 
@@ -134,8 +148,8 @@ function checkRow(row: Row): readonly string[] {
   if (uptime < paused - MEASURE.tolerance) faults.push(`a pause would have served ${paused}`);
 
   if (site.forwards > 1) faults.push("it went forward twice");
-  const isCheap = row.hasTraffic || outcome !== "succeeded" || row.release.web || site.poller.probes <= QUIET_PROBES_MAX;
-  if (!isCheap) faults.push(`it sent ${site.poller.probes} probes`);
+  const isGood = Object.keys(row.release).length === 0 && row.legacy === undefined;
+  if (isGood && site.poller.probes > PROBES_MAX) faults.push(`it sent ${site.poller.probes} probes`);
 
   const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
   if (process.env.ALL) console.log(row.name, "=>", outcome, failure?.wentForward ? "FORWARD" : "", failure?.undo?.map((u) => u.service.slice(5)+":"+u.action).join(), versions.join(), uptime.toFixed(2), paused.toFixed(2), revisions.at(-1)?.site?.state, site.poller.probes);

@@ -90,6 +90,7 @@ export function describeFile(scenario: Scenario, version: number, update?: objec
 export class SimPrograms {
   readonly #scenario: Scenario;
   #schema = 1;
+  #databaseBootMs = 1000;
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
@@ -100,6 +101,12 @@ export class SimPrograms {
     return this.#scenario.legacy === undefined || this.#schema === 1;
   }
 
+  /** The database's next task recovers for this long before it listens. */
+  crashDatabase(site: SmallSite, recoveryMs: number): void {
+    this.#databaseBootMs = recoveryMs;
+    for (const process of site.list("db")) site.exit(process, 1);
+  }
+
   readonly load: ProgramLoader = (role, version, site) => {
     const { release, before = {}, shape, legacy, stopMs } = this.#scenario;
     const hasSucceeded = site.stack.revisions[0]?.outcome === "succeeded";
@@ -107,7 +114,7 @@ export class SimPrograms {
     switch (role) {
       case "db":
         if (legacy === "a new password") this.#schema = Math.max(this.#schema, version);
-        return { listensAfterMs: 1000, stopMs: 200, writes: true };
+        return { listensAfterMs: this.#databaseBootMs, stopMs: 200, writes: true };
       case "proxy":
         return { listensAfterMs: 100, stopMs: 100, respond: createProxy(site) };
       case "worker":
