@@ -43,7 +43,9 @@ export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict
 
   const report = findCurrentReport(state);
   const entries = readEntries(state);
-  const warmAt = getLastStart(state) + (isPatient ? baseline.trialMs : 0);
+  const startedAt = getLastStart(state);
+  const aloneAt = hasPassedBesideOldTasks(state) ? (report?.since ?? 0) : 0;
+  const warmAt = Math.max(startedAt, aloneAt) + (isPatient ? baseline.trialMs : 0);
   const endAt = Math.max(warmAt, getLastStop(state), report?.since ?? 0) + EVIDENCE_MS_MAX;
   const quietAt = (report?.since ?? endAt) + QUIET_MS_MAX;
   const site = describeSite(entries);
@@ -51,7 +53,7 @@ export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict
   const broken = entries.filter(({ wasUp, recent }) => wasUp && failsMostly(recent));
   const entry = broken.find(({ recent, before }) => failsClearlyMore(recent, before));
   if (entry !== undefined && now >= warmAt) {
-    const outage = findOutage(state, warmAt - 2 * baseline.trialMs);
+    const outage = findOutage(state, startedAt - baseline.trialMs);
     if (outage) return { kind: "passed", site: { ...site, seen: `${site.seen}, and ${outage}` } };
     return baseline.trialMs > 0 ? { kind: "failed", entry, site } : { kind: "passed", site };
   }
@@ -98,17 +100,30 @@ export function isSiteDown(state: DeploymentState): boolean | undefined {
 
 /** True if a sound service that is still on trial may explain the errors. Its trial will tell. */
 function mayWarmUp(state: DeploymentState): boolean {
+  const answering = listAnsweringServices(state);
+  const isExplained = answering.some(({ rollout }) => rollout.state === "failed");
+  return (isExplained ? answering : state.services).some(
+    ({ service, rollout }) => rollout.state === "progressing" && isTrialOpen(service.trial),
+  );
+}
+
+/** Then the errors at the trial's end hit both versions, and the new one gets a time of its own. */
+function hasPassedBesideOldTasks(state: DeploymentState): boolean {
+  const trials = listAnsweringServices(state).map(({ service }) => service.trial);
+  return trials.length > 0 && trials.every((trial) => trial?.evidence?.old.requests);
+}
+
+/** The changed services that a request may reach: an entry's own, and those that may be behind. */
+function listAnsweringServices(state: DeploymentState): readonly ServiceProgress[] {
   const { view, stack, deployment, services } = state;
-  const awaited = (deployment.baseline?.entries ?? [])
+  const names = (deployment.baseline?.entries ?? [])
     .flatMap((entry) => listEntryOwners(view, stack, entry))
     .flatMap(({ spec }) => [spec.name, ...listDependencies(spec)]);
-  const mayAnswer = ({ change, tasks }: ServiceProgress): boolean =>
-    awaited.includes(change.name) || tasks.some(({ status }) => status.listens?.length);
-
-  const isExplained = services.some((row) => row.rollout.state === "failed" && mayAnswer(row));
-  return services
-    .filter(({ service, rollout }) => rollout.state === "progressing" && isTrialOpen(service.trial))
-    .some((row) => !isExplained || mayAnswer(row));
+  return services.filter(
+    ({ change, service, tasks }) =>
+      service.job === undefined &&
+      (names.includes(change.name) || tasks.some(({ status }) => status.listens?.length)),
+  );
 }
 
 function describeSite(entries: readonly EntryEvidence[]): SiteResult {
