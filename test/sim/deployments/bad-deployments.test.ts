@@ -1,8 +1,8 @@
 /** Every kind of bad release on a whole simulated cluster, with visitors, elections and reboots. */
 import { must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
+import { isSupervised } from "@skein/common/model/stack";
 import { getRollout } from "@skein/manager/leader/orchestrator/rollout";
-import { TRIAL_POLL_MS, TrialCounter } from "@skein/manager/leader/orchestrator/trial-counter";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import {
@@ -17,6 +17,7 @@ import { nodesReady } from "../world/run-seed.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { World } from "../world/world.ts";
 import { repeat, type SimApp, SimIngress } from "./ingress.ts";
+import { SimPoller } from "./poller.ts";
 import { describeProgram, describeWeb, planDeploy } from "./stack.ts";
 
 const SEEDS = IS_LONG ? 6 : 1;
@@ -36,6 +37,7 @@ class SimShop {
   readonly random: SimRandom;
   lost = 0;
   readonly #settings: Settings;
+  readonly #poller: SimPoller;
   readonly #programs = new Map<TaskId, { node: SimNode; fault: ProgramFault }>();
   /** By data plane, so that a reboot clears the counters. */
   readonly #ingresses = new Map<object, SimIngress>();
@@ -52,7 +54,7 @@ class SimShop {
       20_000,
       () => this.view?.cluster?.clusterVersion === COMMAND_VERSION && nodesReady(world),
     );
-    this.#pollTrials();
+    this.#poller = this.#startPoller();
     expect(this.deploy(1)).to.equal("succeeded");
 
     repeat(
@@ -90,7 +92,9 @@ class SimShop {
         deploy: { mode: "replicated-job", restart_policy: { condition: "none" } },
       },
     };
-    this.world.write(planDeploy(must(this.view, "a leader"), () => this.random.id(), services));
+    const view = must(this.view, "a leader");
+    const entries = this.#poller.measureSite(view);
+    this.world.write(planDeploy(view, () => this.random.id(), { services }, entries));
 
     const getOutcome = () => this.view?.stacks.list()[0]?.revisions[version - 1]?.outcome;
     this.#waitFor("an outcome", () => ["succeeded", "failed"].includes(getOutcome() ?? ""));
@@ -102,6 +106,7 @@ class SimShop {
     this.#waitFor("rest", () => {
       const manager = this.world.leader()?.liveManager;
       if (manager === undefined || !nodesReady(this.world)) return false;
+      if (manager.view.stacks.list().some(isSupervised)) return false;
       const rollouts = manager.view.services
         .list()
         .map((service) => getRollout(manager.view, service, manager.storeNow()));
@@ -112,10 +117,10 @@ class SimShop {
     });
   }
 
-  /** The version of each process that the machines run. */
-  listVersions(): readonly (string | undefined)[] {
+  /** The role and version of each process that the machines run: "web 1". */
+  listVersions(): readonly string[] {
     return this.world.workers.flatMap(({ machine }) =>
-      machine.running().map(({ spec }) => spec.env["V"]),
+      machine.running().map(({ spec: { env } }) => `${env["ROLE"]} ${env["V"]}`),
     );
   }
 
@@ -179,26 +184,35 @@ class SimShop {
     return ingress;
   }
 
-  /** Stands in for api/shell/trial-poller.ts. */
-  #pollTrials(): void {
+  #startPoller(): SimPoller {
     const { world } = this;
-    const counters = new Map<object, TrialCounter>();
-    repeat(
-      world.clock,
-      () => TRIAL_POLL_MS,
-      () => {
+    return new SimPoller({
+      clock: world.clock,
+      respond: this.#respond,
+      getContext: () => {
         const manager = world.leader()?.liveManager;
-        if (manager === undefined) return;
-        const counter = counters.get(manager) ?? new TrialCounter();
-        counters.set(manager, counter);
-        const nodes = new Map(
-          world.workers.map((node) => [node.name, this.#getIngress(node)?.readCounters() ?? []]),
-        );
-        for (const command of counter.count(manager.view, manager.storeNow(), nodes))
-          world.propose(command, () => undefined);
+        return manager && { view: manager.view, now: manager.storeNow() };
       },
-    );
+      listIngresses: () =>
+        new Map(
+          world.workers.flatMap((node) => {
+            const ingress = this.#getIngress(node);
+            return ingress ? [[node.config.nodeId, ingress] as const] : [];
+          }),
+        ),
+      mayProbe: (task) =>
+        this.#programs.get(task)?.node.machine.processes.get(task)?.state === "running",
+      hasWritten: () => false,
+      propose: (command) => world.propose(command, () => undefined),
+    });
   }
+}
+
+/** With `mayKeepWeb`, a sound web server may have lost its old task, and then finishes its update. */
+function expectUndone(shop: SimShop, mayKeepWeb = false): void {
+  const versions = [...new Set(shop.listVersions())].sort();
+  const web = mayKeepWeb && versions.includes("web 2") ? "web 2" : "web 1";
+  expect(versions).to.deep.equal([web, "worker 1"]);
 }
 
 function forEachSeed(row: number, run: (seed: number) => void): void {
@@ -212,7 +226,7 @@ function forEachSeed(row: number, run: (seed: number) => void): void {
   }
 }
 
-describe("a simulated release", function () {
+describe("a deployment on a simulated cluster", function () {
   this.timeout(this.timeout() + SEEDS * 30_000);
 
   Object.entries(BAD_RELEASES).forEach(([kind, release], row) => {
@@ -220,7 +234,7 @@ describe("a simulated release", function () {
       forEachSeed(row, (seed) => {
         const shop = new SimShop(seed, release, { ...PRODUCTION, replicas: seed % 2 ? 1 : 3 });
         expect(shop.deploy(2)).to.equal("failed");
-        expect(shop.listVersions()).not.to.include("2");
+        expectUndone(shop);
         expect(shop.lost).to.be.at.most(getLoad(release).lostMax);
       });
     });
@@ -234,7 +248,7 @@ describe("a simulated release", function () {
 
         for (const node of shop.world.nodes) shop.reboot(node);
         shop.waitForRest();
-        expect(shop.listVersions()).not.to.include("2");
+        expectUndone(shop, release.worker !== undefined);
       });
     });
   });
@@ -245,7 +259,7 @@ describe("a simulated release", function () {
         const shop = new SimShop(seed, {}, PRODUCTION);
         shop.scheduleFaults();
         expect(shop.deploy(2)).to.equal("succeeded");
-        expect(shop.listVersions()).not.to.include("1");
+        expect(new Set(shop.listVersions())).to.deep.equal(new Set(["web 2", "worker 2"]));
       });
     }
   });
