@@ -488,7 +488,7 @@ describe("the site", () => {
   const isOld = (state: string) => state.includes("web=v1");
   const isNew = (state: string) => state.includes("web=v2");
   const behindProxy = (version: number, web: object = {}): Services => ({
-    proxy: program(1, PUBLISHED),
+    proxy: program(1, { ...PUBLISHED, depends_on: ["web"] }),
     web: program(version, web),
     worker: program(version),
   });

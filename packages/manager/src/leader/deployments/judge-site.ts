@@ -100,6 +100,9 @@ export function isSiteDown(state: DeploymentState): boolean | undefined {
 
 /** True if a sound service that is still on trial may explain the errors. Its trial will tell. */
 function mayWarmUp(state: DeploymentState): boolean {
+  const { tried = NO_REQUESTS } = state.deployment.observed?.site ?? {};
+  if (tried.requests > 0 && !failsMostly(tried)) return false;
+
   const answering = listAnsweringServices(state);
   const isExplained = answering.some(({ rollout }) => rollout.state === "failed");
   return (isExplained ? answering : state.services).some(
