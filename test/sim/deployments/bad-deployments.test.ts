@@ -272,6 +272,7 @@ describe("a deployment on a simulated cluster", function () {
       expect([shop.deploy(2), shop.lost]).to.deep.equal(["succeeded", 0]);
       return now() - since;
     });
-    expect(tried - untried).to.be.closeTo(20_000, 500);
+    // Without a trial, the deployment waits up to a second for requests to the site.
+    expect(tried - untried).to.be.within(19_000, 20_500);
   });
 });

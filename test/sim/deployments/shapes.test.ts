@@ -93,6 +93,7 @@ function runRow(row: Row, update?: object) {
   };
 
   site.deploy(describeFile(row, 1, update));
+  clock.runFor(10_000);
   expect(visit(), "version 1 answers").to.equal(true);
   // The tasks that replace these get the faults of `before`.
   for (const role of Object.keys(row.before ?? {}))

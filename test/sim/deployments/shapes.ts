@@ -6,7 +6,7 @@ import type { Program, ProgramLoader, SimProcess, SmallSite } from "./small-site
 import { describeProgram, describeWeb } from "./stack.ts";
 
 export interface Shape {
-  readonly hasProxy?: boolean;
+  readonly proxy?: { readonly depends_on?: readonly string[] };
   readonly hasUploads?: boolean;
   readonly hasWorker?: boolean;
   readonly migrates?: "at start" | "in a job";
@@ -16,7 +16,8 @@ export interface Shape {
 
 export const SHAPES: Readonly<Record<string, Shape>> = {
   plain: {},
-  "own proxy": { hasProxy: true },
+  "own proxy": { proxy: { depends_on: ["web"] } },
+  "own proxy without depends_on": { proxy: {} },
   "uploads volume": { hasUploads: true },
   "migration at start": { migrates: "at start" },
   "side worker": { hasWorker: true },
@@ -46,6 +47,11 @@ export interface Scenario {
   readonly serve?: (visit: Visit) => ReturnType<SimApp>;
 }
 
+interface ServiceEntry {
+  [key: string]: unknown;
+  deploy?: { readonly update_config?: object };
+}
+
 const PORT = 8080;
 const MIGRATION_MS = 200;
 const OK = { status: 200, afterMs: 5 };
@@ -57,7 +63,7 @@ export function getPort({ ours }: Shape): number {
 
 /** `update` is added to the `update_config` of each service. */
 export function describeFile(scenario: Scenario, version: number, update?: object): object {
-  const { hasProxy, hasUploads, hasWorker, migrates, ours } = scenario.shape;
+  const { proxy, hasUploads, hasWorker, migrates, ours } = scenario.shape;
   const ports = [`${PORT}:3000`];
   const hasJob = migrates === "in a job";
   const after = hasJob && {
@@ -65,15 +71,15 @@ export function describeFile(scenario: Scenario, version: number, update?: objec
   };
 
   const dbVersion = scenario.legacy === "a new password" ? version : 1;
-  const services: Record<string, { deploy?: { update_config?: object } }> = {
-    db: { ...describeProgram("db", dbVersion), ...{ volumes: ["data:/data"] } },
+  const services: Record<string, ServiceEntry> = {
+    db: { ...describeProgram("db", dbVersion), volumes: ["data:/data"] },
     web: {
       ...(ours ? describeWeb(version, ours.replicas, ours) : describeProgram("web", version)),
-      ...(!ours && !hasProxy && { ports }),
+      ...(!ours && !proxy && { ports }),
       ...(hasUploads && { volumes: ["uploads:/uploads"] }),
       ...after,
     },
-    ...(hasProxy && { proxy: { ...describeProgram("proxy", 1), ...{ ports, depends_on: ["web"] } } }),
+    ...(proxy && { proxy: { ...describeProgram("proxy", 1), ports, ...proxy } }),
     ...(hasWorker && { worker: { ...describeProgram("worker", version), ...after } }),
   };
   for (const service of update ? Object.values(services) : []) {
