@@ -41,7 +41,7 @@ export const siteReportSchema = v.object({
       isEnough: flag,
     }),
   ),
-  /** All requests while only the new versions ran. */
+  /** All requests while only the new versions ran, and those to new tasks beside old ones. */
   tried: requestTallySchema,
 });
 export type SiteReport = Decoded<typeof siteReportSchema>;

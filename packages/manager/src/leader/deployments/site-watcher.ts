@@ -91,7 +91,7 @@ export class SiteWatcher {
     const isNowDue = urgency === "due" && this.#urgency !== "due";
     this.#urgency = urgency;
 
-    let tried = this.#tried ?? deployment.observed?.site?.tried ?? NO_REQUESTS;
+    let alone = this.#tried ?? deployment.observed?.site?.tried ?? NO_REQUESTS;
     const probes: SiteProbeOrder[] = [];
     const wasDown = wasSiteDown(state);
     const entries = (deployment.baseline?.entries ?? []).map((entry) => {
@@ -103,7 +103,7 @@ export class SiteWatcher {
       const rows = isNewStamp ? [] : selectEntryCounts(owners, entry, grown);
       const sample = rows.map(toTally).reduce(addTallies, window.probed);
       addSample(window, { ...sample, at: now });
-      if ((entry.wasUp || wasDown) && isOnNewVersion(state)) tried = addTallies(tried, sample);
+      if ((entry.wasUp || wasDown) && isOnNewVersion(state)) alone = addTallies(alone, sample);
 
       const stalled = entry.hasLongPolls ? 0 : rows.reduce((sum, row) => sum + row.stalled, 0);
       const recent = window.samples.reduce(addTallies, { requests: stalled, failures: stalled });
@@ -112,7 +112,8 @@ export class SiteWatcher {
       return { recent, isEnough };
     });
 
-    this.#tried = tried;
+    this.#tried = alone;
+    const tried = addTallies(alone, countBesideOldTasks(state));
     return { report: { stamp, since: this.#since, entries, tried }, probes };
   }
 
@@ -183,6 +184,15 @@ function startProbe(window: EntryWindow, task: Task, entry: SiteEntry): SiteProb
     window.probed = addTallies(window.probed, tally);
   };
   return { ...order, done };
+}
+
+/** A rollback discards a trial's evidence, and may need it to go forward again. */
+function countBesideOldTasks({ deployment, services }: DeploymentState): RequestTally {
+  if (deployment.rollback !== undefined) return NO_REQUESTS;
+  return services
+    .flatMap(({ service, change }) => (service.taskIndex >= change.index && service.trial) || [])
+    .map(({ evidence }) => evidence?.new ?? NO_REQUESTS)
+    .reduce(addTallies, NO_REQUESTS);
 }
 
 function toTally({ answered, failed }: EntryCounts): RequestTally {
