@@ -327,9 +327,9 @@ const LONG: readonly Definition[] = [
     ...SIMULATED,
     mocha: [
       "test/sim/cluster.test.ts",
+      "test/sim/deployments/*.test.ts",
       "test/sim/raft/raft-only.test.ts",
       "test/sim/recorded-machines.test.ts",
-      "test/sim/deployments/*.test.ts",
       "test/sim/rollout.test.ts",
       "test/sim/singleton.test.ts",
       "test/sim/streams/streams.test.ts",

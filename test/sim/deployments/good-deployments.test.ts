@@ -106,7 +106,6 @@ function runDeployment(seed: number): Result {
   const { failure, site: seen } = must(site.stack.revisions[1], "the deployment's revision");
   const hasGoneBack = failure?.wentForward || failure?.undo?.some((row) => row.action !== "stayed");
   const failed = hasGoneBack ? "undone" : "left in place";
-  if (failure && process.env.ALL) console.log(seed, failed, outage, forMs, JSON.stringify(scenario.shape), scenario.bootMs, scenario.stopMs, failure.service, failure.reason);
   return {
     seed,
     outcome: failure ? failed : "succeeded",
@@ -119,13 +118,13 @@ describe("good deployments in the simulator", function () {
   this.timeout(this.timeout() + DEPLOYMENTS * 500);
 
   it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs`, () => {
-    const results = process.env.SEEDS ? process.env.SEEDS.split(",").map(Number).map(runDeployment) : Array.from({ length: Number(process.env.N ?? DEPLOYMENTS) }, (_, at) => runDeployment(at + 1+Number(process.env.FROM ?? 0)));
+    const results = Array.from({ length: DEPLOYMENTS }, (_, at) => runDeployment(at + 1));
     const failed = results.filter(({ outcome }) => outcome !== "succeeded");
     const wrong = failed.filter(({ isAmbiguous }) => !isAmbiguous);
     const undone = wrong.filter(({ outcome }) => outcome === "undone").length;
     const ambiguous = results.filter(({ isAmbiguous }) => isAmbiguous).length;
     console.log(`    ${undone} were undone, and ${wrong.length - undone} failed in place`);
-    console.log(`    so did ${failed.length - wrong.length} of ${ambiguous} with an outage that looks like a bad version`);
+    console.log(`    ${failed.length - wrong.length} of ${ambiguous} ambiguous outages failed one`);
 
     const seeds = wrong.map(({ seed }) => seed);
     expect(seeds, `seeds ${seeds}`).to.have.length.of.at.most(DEPLOYMENTS / 500);

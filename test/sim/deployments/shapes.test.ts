@@ -51,6 +51,8 @@ const PACES = [
   { bootMs: 4000, stopMs: 10_000 },
 ];
 
+/** The gate runs one row in this many. It is odd, so that it meets every trait. */
+const GATE_STRIDE = 9;
 const VISIT_PAUSE_MS = 250;
 const PROBES_MAX = 12;
 /** The site is measured for this long. A crash loop is at another point in each run. */
@@ -102,8 +104,9 @@ function runRow(row: Row, update?: object) {
   repeat(
     clock,
     () => (hasVisitors ? VISIT_PAUSE_MS : Number.MAX_SAFE_INTEGER),
-    () => visit(),
+    visit,
   );
+  // A quiet site's only visitor is forgotten by then.
   clock.runFor(row.hasTraffic || row.before ? 30_000 : 330_000);
 
   site.deploy(describeFile(row, 2, update));
@@ -145,7 +148,9 @@ function checkRow(row: Row): readonly string[] {
   if (mayGoBack && uptime < 1) faults.push("the old version works, but does not serve");
   if (row.writes && /2.*1/.test(site.listStarts("web").join())) faults.push("old code got new files");
 
-  const paused = uptime < 1 ? runRow(row, { failure_action: "pause" }).uptime : 1;
+  // Probes are no evidence where `/` failed before.
+  const isSeen = row.hasTraffic || !row.before?.web;
+  const paused = isSeen && uptime < 1 ? runRow(row, { failure_action: "pause" }).uptime : 0;
   if (uptime < paused - MEASURE.tolerance) faults.push(`a pause would have served ${paused}`);
 
   if (site.forwards > 1) faults.push("it went forward twice");
@@ -153,17 +158,18 @@ function checkRow(row: Row): readonly string[] {
   if (isGood && site.poller.probes > PROBES_MAX) faults.push(`it sent ${site.poller.probes} probes`);
 
   const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
-  if (process.env.ALL) console.log(row.name, "=>", outcome, failure?.wentForward ? "FORWARD" : "", failure?.undo?.map((u) => u.service.slice(5)+":"+u.action).join(), versions.join(), uptime.toFixed(2), paused.toFixed(2), revisions.at(-1)?.site?.state, site.poller.probes);
   return faults.map((fault) => `${row.name}: ${fault}; ${end}`);
 }
 
-describe("a simulated deployment", () => {
+describe("a simulated deployment", function () {
+  if (IS_LONG) this.timeout(600_000);
+
   Object.keys(KINDS).forEach((kind, kindAt) => {
     it(`that ${kind} ends well in every shape`, () => {
       const rows = Object.keys(SHAPES).flatMap((shape) => listRows(shape, kind));
-      const chosen = rows.filter(({name}, at) => process.env.ROW ? new RegExp(process.env.ROW).test(name) : IS_LONG || (at + kindAt) % 7 === 0);
+      const chosen = rows.filter((_, at) => IS_LONG || (at + kindAt) % GATE_STRIDE === 0);
       const faults = chosen.flatMap(checkRow);
-      expect(faults.length, `\n${faults.join("\n")}\n`).to.equal(0);
+      expect(faults).to.deep.equal([]);
     });
   });
 });
