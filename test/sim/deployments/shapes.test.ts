@@ -7,7 +7,14 @@ import { expect } from "chai";
 import type { Release } from "../../support/bad-releases.ts";
 import { IS_LONG } from "../../support/tier.ts";
 import { repeat } from "./ingress.ts";
-import { describeFile, getPort, type Legacy, type Scenario, SHAPES, SimPrograms } from "./shapes.ts";
+import {
+  describeFile,
+  getPort,
+  type Legacy,
+  type Scenario,
+  SHAPES,
+  SimPrograms,
+} from "./shapes.ts";
 import { SmallSite } from "./small-site.ts";
 
 interface Kind {
@@ -52,7 +59,14 @@ const PACES = [
 ];
 
 /** The gate runs one row in this many. It is odd, so that it meets every trait. */
-const GATE_STRIDE = 9;
+const GATE_STRIDE = 23;
+/** It also runs these. Each once ended worse than a pause. */
+const GATE_ROWS = [
+  "own proxy, has a worker that dies at once, a renamed column, quiet, boots in 800 ms",
+  "ours, warms up with 503 for 10 s, a renamed column, visitors, boots in 800 ms",
+  "ours, crashes after 15 s, a renamed column, visitors, boots in 4000 ms",
+  "plain, repairs the site and crashes after 15 s, visitors, boots in 800 ms",
+];
 const VISIT_PAUSE_MS = 250;
 const PROBES_MAX = 12;
 /** The site is measured for this long. A crash loop is at another point in each run. */
@@ -101,11 +115,7 @@ function runRow(row: Row, update?: object) {
   for (const role of Object.keys(row.before ?? {}))
     for (const process of site.list(role)) site.exit(process, 1);
   let hasVisitors = row.hasTraffic;
-  repeat(
-    clock,
-    () => (hasVisitors ? VISIT_PAUSE_MS : Number.MAX_SAFE_INTEGER),
-    visit,
-  );
+  repeat(clock, () => (hasVisitors ? VISIT_PAUSE_MS : Number.MAX_SAFE_INTEGER), visit);
   // A quiet site's only visitor is forgotten by then.
   clock.runFor(row.hasTraffic || row.before ? 30_000 : 330_000);
 
@@ -142,11 +152,13 @@ function checkRow(row: Row): readonly string[] {
 
   const expected = row.succeeds ? "succeeded" : "failed";
   if (outcome !== expected && !mayEndEitherWay(row)) faults.push(`it has ${outcome}`);
-  if (row.succeeds && outcome === "succeeded" && uptime < 1) faults.push("it has succeeded, but the site fails");
+  if (row.succeeds && outcome === "succeeded" && uptime < 1)
+    faults.push("it has succeeded, but the site fails");
 
   const mayGoBack = programs.isOldVersionUsable && !row.writes && !row.before?.web;
   if (mayGoBack && uptime < 1) faults.push("the old version works, but does not serve");
-  if (row.writes && /2.*1/.test(site.listStarts("web").join())) faults.push("old code got new files");
+  if (row.writes && /2.*1/.test(site.listStarts("web").join()))
+    faults.push("old code got new files");
 
   // Probes are no evidence where `/` failed before.
   const isSeen = row.hasTraffic || !row.before?.web;
@@ -155,7 +167,8 @@ function checkRow(row: Row): readonly string[] {
 
   if (site.forwards > 1) faults.push("it went forward twice");
   const isGood = Object.keys(row.release).length === 0 && row.legacy === undefined;
-  if (isGood && site.poller.probes > PROBES_MAX) faults.push(`it sent ${site.poller.probes} probes`);
+  if (isGood && site.poller.probes > PROBES_MAX)
+    faults.push(`it sent ${site.poller.probes} probes`);
 
   const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
   return faults.map((fault) => `${row.name}: ${fault}; ${end}`);
@@ -167,7 +180,9 @@ describe("a simulated deployment", function () {
   Object.keys(KINDS).forEach((kind, kindAt) => {
     it(`that ${kind} ends well in every shape`, () => {
       const rows = Object.keys(SHAPES).flatMap((shape) => listRows(shape, kind));
-      const chosen = rows.filter((_, at) => IS_LONG || (at + kindAt) % GATE_STRIDE === 0);
+      const chosen = rows.filter(
+        ({ name }, at) => IS_LONG || (at + kindAt) % GATE_STRIDE === 0 || GATE_ROWS.includes(name),
+      );
       const faults = chosen.flatMap(checkRow);
       expect(faults).to.deep.equal([]);
     });

@@ -126,7 +126,10 @@ export class SimPrograms {
       case "worker":
         return { exit: toCrash(faults.worker), stopMs };
       case "migrate":
-        return { exit: this.#migrate(version, faults) ?? { afterMs: MIGRATION_MS, code: 0 }, stopMs };
+        return {
+          exit: this.#migrate(version, faults) ?? { afterMs: MIGRATION_MS, code: 0 },
+          stopMs,
+        };
       default: {
         const failure = shape.migrates === "in a job" ? undefined : this.#migrate(version, faults);
         return failure ? { exit: failure, stopMs } : this.#loadWeb(version, faults.web ?? {}, site);
