@@ -208,7 +208,7 @@ class SimShop {
   }
 }
 
-/** With `mayKeepWeb`, a sound web server may have lost its old task, and then finishes its update. */
+/** With `mayKeepWeb`, a sound web server may have lost its old task, and so stay new. */
 function expectUndone(shop: SimShop, mayKeepWeb = false): void {
   const versions = [...new Set(shop.listVersions())].sort();
   const web = mayKeepWeb && versions.includes("web 2") ? "web 2" : "web 1";

@@ -4,7 +4,6 @@
  */
 import { must } from "@skein/common/assert";
 import { expect } from "chai";
-import type { Release } from "../../support/bad-releases.ts";
 import { IS_LONG } from "../../support/tier.ts";
 import { repeat } from "./ingress.ts";
 import {
@@ -17,10 +16,7 @@ import {
 } from "./shapes.ts";
 import { SmallSite } from "./small-site.ts";
 
-interface Kind {
-  readonly release: Release;
-  readonly before?: Release;
-  readonly writes?: true;
+interface Kind extends Pick<Scenario, "release" | "before" | "writes"> {
   readonly succeeds?: true;
 }
 
