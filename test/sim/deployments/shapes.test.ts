@@ -32,6 +32,11 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "has a worker that dies after 12 s": { release: { worker: { crashesAfterMs: 12_000 } } },
   "has a migration that fails": { release: { migrate: CRASH } },
   "warms up with 503 for 10 s": { release: { web: { warmsUpMs: 10_000 } }, succeeds: true },
+  "listens only after 70 s": { release: { web: { listensAfterMs: 70_000 } }, succeeds: true },
+  "listens after 70 s and fails": {
+    release: { web: { listensAfterMs: 70_000, onRequest: "error" } },
+  },
+  "never listens": { release: { web: { listensAfterMs: 86_400_000 } } },
   "has a worker that already crashed": {
     release: { worker: { crashesAfterMs: 2000 } },
     before: { worker: { crashesAfterMs: 2000 } },

@@ -24,6 +24,8 @@ export const siteBaselineSchema = v.object({
   /** How long a new task may need to warm up. With 0, the site decides nothing. */
   trialMs: count,
   entries: v.array(siteEntrySchema),
+  /** The changed services that listened without a published port, as behind the stack's proxy. */
+  backends: v.exactOptional(v.array(v.object({ service: shortText, ports: v.array(count) }))),
 });
 export type SiteBaseline = Decoded<typeof siteBaselineSchema>;
 
@@ -33,6 +35,8 @@ export const siteReportSchema = v.object({
   stamp: count,
   /** When those versions were first seen, on the store's replicated clock. */
   since: count,
+  /** When a backend's task was last seen before it listened. */
+  bootingAt: v.exactOptional(count),
   /** In the order of the baseline's entries. */
   entries: v.array(
     v.object({

@@ -14,6 +14,7 @@ import {
   type Stack,
 } from "@skein/common/model/stack";
 import { omitUndefined } from "@skein/common/omit-undefined";
+import { listBackends } from "../../leader/deployments/backends.ts";
 import { findSpecBefore, isEditedByHand, isPublished } from "../../leader/deployments/changes.ts";
 import { keptFailing } from "../../leader/deployments/outages.ts";
 import { getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
@@ -71,9 +72,11 @@ export function planBaseline(
   );
   // The site of a deployment that is still on trial is no measure for the next.
   const stack = findStack(view, request.name);
-  const inherited = stack && mayRollBack(stack) ? stack.release?.baseline?.entries : undefined;
-  const entries = inherited ?? request.siteEntries ?? [];
-  return { baseline: { trialMs: getSiteTrialMs(changed), entries } };
+  const inherited = stack && mayRollBack(stack) ? stack.release?.baseline : undefined;
+  const entries = inherited?.entries ?? request.siteEntries ?? [];
+  const names = changes.map(({ name }) => name);
+  const backends = listBackends(view, names, inherited?.backends);
+  return { baseline: { trialMs: getSiteTrialMs(changed), entries, backends } };
 }
 
 /** The deployment also takes over the changes of an earlier one that has not succeeded. */

@@ -1,6 +1,8 @@
 /** Puts the failure of a deployment into the words that are stored with its revision. */
 import type { DeploymentFailure } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { UPDATE_MONITOR_MS_DEFAULT } from "../orchestrator/update-config.ts";
+import { getBackendPorts } from "./backends.ts";
 import { listDependencies } from "./changes.ts";
 import { describeEntry, type EntryEvidence } from "./judge-site.ts";
 import type { DeploymentState, ServiceProgress } from "./observe.ts";
@@ -17,7 +19,8 @@ export function describeServiceFailure(row: ServiceProgress): DeploymentFailure 
 
   // A task that crashes at once fails an update without a trial too.
   const task = row.tasks.find(({ id }) => id === taskId);
-  const hasLasted = trial !== undefined && task?.servingSince !== undefined;
+  const servedMs = task?.servingSince === undefined ? 0 : task.stateSince - task.servingSince;
+  const hasLasted = trial !== undefined && servedMs >= UPDATE_MONITOR_MS_DEFAULT;
   return {
     service: row.change.name,
     reason: text.slice(0, SHORT_TEXT_MAX),
@@ -39,7 +42,7 @@ export function describeSiteFailure(
   const suspect =
     findNamed(owners.map(({ name }) => name)) ??
     findNamed(owners.flatMap(listDependencies)) ??
-    changed.find(({ tasks }) => tasks.some(({ status }) => status.listens?.length)) ??
+    changed.find((row) => getBackendPorts(state, row).length > 0) ??
     changed.find(({ service }) => !service.job) ??
     changed[0];
 

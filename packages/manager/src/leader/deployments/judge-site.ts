@@ -11,6 +11,7 @@ import {
   failsMostly,
   NO_REQUESTS,
 } from "../orchestrator/trial-evidence.ts";
+import { getBackendPorts, isBooting } from "./backends.ts";
 import { listDependencies } from "./changes.ts";
 import type { DeploymentState, ServiceProgress } from "./observe.ts";
 import { findOutage } from "./outages.ts";
@@ -45,7 +46,8 @@ export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict
   const entries = readEntries(state);
   const startedAt = getLastStart(state);
   const aloneAt = hasPassedBesideOldTasks(state) ? (report?.since ?? 0) : 0;
-  const warmAt = Math.max(startedAt, aloneAt) + (isPatient ? baseline.trialMs : 0);
+  const readyAt = Math.max(startedAt, aloneAt, report?.bootingAt ?? 0);
+  const warmAt = readyAt + (isPatient ? baseline.trialMs : 0);
   const endAt = Math.max(warmAt, getLastStop(state), report?.since ?? 0) + EVIDENCE_MS_MAX;
   const quietAt = (report?.since ?? endAt) + QUIET_MS_MAX;
   const site = describeSite(entries);
@@ -104,6 +106,8 @@ function mayWarmUp(state: DeploymentState): boolean {
   if (tried.requests > 0 && !failsMostly(tried)) return false;
 
   const answering = listAnsweringServices(state);
+  if (answering.some((row) => row.rollout.state !== "failed" && isBooting(state, row))) return true;
+
   const isExplained = answering.some(({ rollout }) => rollout.state === "failed");
   return (isExplained ? answering : state.services).some(
     ({ service, rollout }) => rollout.state === "progressing" && isTrialOpen(service.trial),
@@ -123,9 +127,9 @@ function listAnsweringServices(state: DeploymentState): readonly ServiceProgress
     .flatMap((entry) => listEntryOwners(view, stack, entry))
     .flatMap(({ spec }) => [spec.name, ...listDependencies(spec)]);
   return services.filter(
-    ({ change, service, tasks }) =>
-      service.job === undefined &&
-      (names.includes(change.name) || tasks.some(({ status }) => status.listens?.length)),
+    (row) =>
+      row.service.job === undefined &&
+      (names.includes(row.change.name) || getBackendPorts(state, row).length > 0),
   );
 }
 

@@ -13,7 +13,8 @@ import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
-import { addTallies, NO_EVIDENCE } from "../orchestrator/trial-evidence.ts";
+import { addTallies, NO_EVIDENCE, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
+import { getBackendPorts } from "./backends.ts";
 import { findSpecBefore, isPublished, isReplacedBy, runsOnce } from "./changes.ts";
 import {
   decideRollback,
@@ -149,16 +150,18 @@ function planRemoved({ state, decision, newId }: PlanContext, change: Deployment
   return { action: "returned", steps: [buildCreateStep(newId(), before)] };
 }
 
-/** Only the ingress counts requests. Behind a stack's own proxy, a task that listens had some. */
-function hasServed({ deployment }: DeploymentState, row: ServiceProgress): boolean {
+/** Only the ingress counts requests. A backend had some if the site answered, or if it could. */
+function hasServed(state: DeploymentState, row: ServiceProgress): boolean {
   const { service } = row;
   const tasks = listNewTasks(row);
   if (service.job !== undefined) return tasks.some(({ nodeId }) => nodeId !== undefined);
 
   const served = tasks.filter(({ servingSince }) => servingSince !== undefined);
   if (!isPublished(service)) {
-    const listens = served.some(({ status }) => status.listens?.length);
-    return listens && (deployment.observed?.site?.tried.requests ?? 0) > 0;
+    const ports = getBackendPorts(state, row);
+    const { requests, failures } = state.deployment.observed?.site?.tried ?? NO_REQUESTS;
+    const listens = served.some(({ status }) => status.listens?.some((at) => ports.includes(at)));
+    return ports.length > 0 && served.length > 0 && requests > (listens ? 0 : failures);
   }
 
   const { new: beside, alone } = service.trial?.evidence ?? NO_EVIDENCE;

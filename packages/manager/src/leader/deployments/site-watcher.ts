@@ -18,6 +18,7 @@ import {
   failsMostly,
   NO_REQUESTS,
 } from "../orchestrator/trial-evidence.ts";
+import { isBooting } from "./backends.ts";
 import { wasSiteDown } from "./judge-site.ts";
 import type { DeploymentState } from "./observe.ts";
 import {
@@ -71,6 +72,7 @@ export class SiteWatcher {
   readonly #windows = new Map<string, EntryWindow>();
   #stamp: number | undefined;
   #since = 0;
+  #booting: Pick<SiteReport, "bootingAt"> = {};
   #urgency: Urgency = "none";
   #tried: RequestTally | undefined;
 
@@ -86,6 +88,7 @@ export class SiteWatcher {
     if (isNewStamp) this.#windows.clear();
     if (isNewStamp) this.#since = now;
     this.#stamp = stamp;
+    if (state.services.some((row) => isBooting(state, row))) this.#booting = { bootingAt: now };
 
     const urgency = getUrgency(state);
     const isNowDue = urgency === "due" && this.#urgency !== "due";
@@ -114,7 +117,7 @@ export class SiteWatcher {
 
     this.#tried = alone;
     const tried = addTallies(alone, countBesideOldTasks(state));
-    return { report: { stamp, since: this.#since, entries, tried }, probes };
+    return { report: { stamp, since: this.#since, ...this.#booting, entries, tried }, probes };
   }
 
   /** The nodes' rows, with their counters reduced to the growth since the last poll. */

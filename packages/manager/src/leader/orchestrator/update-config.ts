@@ -6,7 +6,7 @@ import { isSingleton } from "@skein/common/model/singleton";
 import { isBlueGreen } from "../../store/traffic.ts";
 
 /** Update monitoring period of a service that sets none (Swarm's default). */
-const UPDATE_MONITOR_MS_DEFAULT = 5000;
+export const UPDATE_MONITOR_MS_DEFAULT = 5000;
 /** Swarm's defaults. */
 export const UPDATE_DEFAULTS: UpdateConfig = {
   parallelism: 1,
