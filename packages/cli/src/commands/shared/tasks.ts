@@ -104,7 +104,9 @@ export async function printTaskTable(
   if (flags.json === true) return printJson(tasks);
   const names = await fetchTaskNames(api);
   const sorted = [...tasks].sort(
-    (a, b) => compareNames(names.task(a), names.task(b)) || compareNames(b.CreatedAt, a.CreatedAt),
+    (a, b) =>
+      compareNames(names.task(a), names.task(b)) ||
+      Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt),
   );
   if (flags.quiet === true) return sorted.forEach((task) => print(task.ID));
   let previous = "";
