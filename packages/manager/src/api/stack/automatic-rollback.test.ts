@@ -364,7 +364,7 @@ describe("a failed service", () => {
     const { ports } = stack.named("web");
     stack.deploy(app(2, { ports: ["81:80"] }));
     stack.create("s_other", { ports });
-    expect(stack.crash("web").state).to.equal("other=sleep web=v2 worker=v1");
+    expect(stack.crash("web").pass(3).state).to.equal("other=sleep web=v2 worker=v1");
     expect(stack.undo("web")).to.include("already in use");
   });
 });
@@ -553,6 +553,15 @@ describe("the site", () => {
     const stack = live(behindProxy(1)).watchSite(isOld);
     stack.deploy(behindProxy(2));
     expect(stack.crash("web").pass(1.5).state).to.equal("proxy=v1 web=v1 worker=v1");
+  });
+
+  it("does not start a crashed version again while it waits for evidence", () => {
+    const stack = live(behindProxy(1)).watchSite(isOld);
+    stack.deploy(behindProxy(2));
+    const { id, taskIndex } = stack.named("web");
+    stack.crash("web").pass(5);
+    const attempts = stack.view.tasksOfService(id).filter((task) => task.taskIndex === taskIndex);
+    expect(attempts).to.have.length(1);
   });
 
   it("takes back a service that was kept, if it fails once that has finished its update", () => {

@@ -6,10 +6,11 @@
  *   O3. Losing or draining a node does not count as a failure, so the replacement starts at once.
  *       On a drain the old task serves until the new task does (retire.ts), unless the user asked
  *       for stop-first. A task with data on a node that is down first waits for that node.
- *   O4. The first retry after a failure is immediate. Later retries wait longer each time, or
- *       exactly as long as the user configured. The wait is a stored deadline (`Slot.startAt`), not
- *       a timer. For a rejected task, the replacement is created only after the wait. A task
- *       prepares even while it waits, so it would otherwise be rejected again during the wait.
+ *   O4. The first retry after a failure is immediate, except on trial (trial.ts). Later retries
+ *       wait longer each time, or exactly as long as the user configured. The wait is a stored
+ *       deadline (`Slot.startAt`), not a timer. For a rejected task, the replacement is created
+ *       only after the wait. A task prepares even while it waits, so it would otherwise be rejected
+ *       again during the wait.
  *   O5. A suspicion stops nothing. A task that is unhealthy, or whose node is down, becomes a
  *       fallback (fallback.ts). `SuspicionLimits` bounds how many are replaced at once.
  */
@@ -35,7 +36,7 @@ import {
   listSlotStates,
   type SlotState,
 } from "./slot-state.ts";
-import { keepsOldVersion } from "./trial.ts";
+import { getTrialRetryTime, keepsOldVersion } from "./trial.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { countUnhealthyReplacements, countUnhealthyStops } from "./unhealthy.ts";
 
@@ -55,7 +56,10 @@ function decideService(context: ControllerContext, service: Service): Controller
   for (const state of listSlotStates(view, service)) {
     const decision = decideSlot(view, state);
     if (decision.kind === "keep") continue;
-    const wait = getRejectedRetryTime(state, decision) ?? getNodeWaitDeadline(view, state.task);
+    const wait =
+      getRejectedRetryTime(state, decision) ??
+      getNodeWaitDeadline(view, state.task) ??
+      getTrialRetryTime(service, state);
     if (wait !== undefined && wait > now) {
       again = earlierDeadline(again, wait);
       continue;

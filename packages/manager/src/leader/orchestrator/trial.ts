@@ -19,9 +19,12 @@ import { hasCurrentFiles } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isReplacementInDoubt } from "./prefetch.ts";
-import { isServingOrBusy, isTaskWanted } from "./slot-state.ts";
+import { isServingOrBusy, isTaskWanted, type SlotState } from "./slot-state.ts";
 import { describeEvidence, isClearlyWorse, isRepair } from "./trial-evidence.ts";
 import { getServingSince, hasFailed, isUnfinished, type SlotProgress } from "./update-phase.ts";
+
+/** Enough for a rollback to check the volumes and to probe the site. */
+const TRIAL_RETRY_MS = 2000;
 
 export type TrialStep =
   /** One stale slot may get the new version. */
@@ -103,4 +106,18 @@ export function describeTrial(
   if (servingSince.length === 0) return undefined;
   const elapsedMs = Math.min(durationMs, now - getTrialStart(service, trial, servingSince));
   return { durationMs, elapsedMs, seen };
+}
+
+/**
+ * When a task that crashed on trial is first replaced. A rollback needs a moment for its evidence,
+ * and would then have to wait for the second attempt to stop.
+ */
+export function getTrialRetryTime(
+  { trial, taskIndex }: Service,
+  { slot, task }: SlotState,
+): StoreTime | undefined {
+  const hasCrashed = task?.taskIndex === taskIndex && task.status.state === "failed";
+  if (!hasCrashed || task.status.machineLost || task.status.unhealthy) return undefined;
+  if (!isTrialOpen(trial) || slot.failures > 0) return undefined;
+  return storeTime(task.stateSince + TRIAL_RETRY_MS);
 }
