@@ -22,9 +22,13 @@ interface Recipe {
 }
 
 const WWW_DATA = 33;
+const POSTGRES = 999;
 const ACCOUNTS = {
-  "etc/passwd": `root:x:0:0::/:\nwww-data:x:${WWW_DATA}:${WWW_DATA}::/:\n`,
-  "etc/group": `root:x:0:\nwww-data:x:${WWW_DATA}:\n`,
+  "etc/passwd": `root:x:0:0::/:
+www-data:x:${WWW_DATA}:${WWW_DATA}::/:
+postgres:x:${POSTGRES}:${POSTGRES}::/:
+`,
+  "etc/group": `root:x:0:\nwww-data:x:${WWW_DATA}:\npostgres:x:${POSTGRES}:\n`,
 };
 /** Two thirds of Django are translations and optional apps. */
 const UNUSED = /\/django\/(conf\/locale\/(?!en|__init__)|contrib\/)|\/sitecustomize\.py$/;
@@ -32,15 +36,31 @@ const UNUSED = /\/django\/(conf\/locale\/(?!en|__init__)|contrib\/)|\/sitecustom
 const IMPORTS = `import importlib.metadata, gunicorn.app.wsgiapp, gunicorn.glogging
 import gunicorn.workers.sync, gunicorn.workers.gthread, redis, django.conf, django.core.wsgi
 django.conf.settings.configure()
-django.core.wsgi.get_wsgi_application()`;
+django.core.wsgi.get_wsgi_application()
+import django.core.management.commands.migrate, django.db.backends.postgresql.base`;
+const LIBPQ = `libpq5 libgssapi-krb5-2 libkrb5-3 libk5crypto3 libkrb5support0 libkeyutils1
+  libldap-2.5-0 libsasl2-2`;
+const PG = "lib/postgresql/15";
+const PGDATA = "/var/lib/postgresql/data";
+/** Creates the database at the first start, with the table that the projects read. */
+const POSTGRES_START = `#!/bin/sh -e
+export PATH=/usr/${PG}/bin:$PATH PGDATA=${PGDATA}
+if [ ! -e $PGDATA/PG_VERSION ]; then
+  initdb --no-sync --no-locale --encoding UTF8
+  echo "host all all all trust" >>$PGDATA/pg_hba.conf
+  echo "CREATE TABLE item (name text)" | postgres --single -F postgres
+fi
+exec postgres -h '*' -k /tmp
+`;
 
 const RECIPES: Readonly<Record<string, Recipe>> = {
   django: {
     packages: `python3.11-minimal libpython3.11-minimal libpython3.11-stdlib libexpat1 tzdata
       gunicorn python3-gunicorn python3-pkg-resources python3-django python3-asgiref
       python3-sqlparse python3-tz python3-redis python3-async-timeout python3-deprecated
-      python3-wrapt python3-packaging`,
-    programs: `bin/python3.11 lib/python3.11/lib-dynload/_ssl.cpython-311-${TRIPLET}.so`,
+      python3-wrapt python3-packaging python3-psycopg2 ${LIBPQ}`,
+    programs: `bin/python3.11 lib/python3.11/lib-dynload/_ssl.cpython-311-${TRIPLET}.so
+      lib/python3/dist-packages/psycopg2/_psycopg.cpython-311-${TRIPLET}.so`,
     data: `bin/gunicorn lib/python3.11 lib/python3 share/zoneinfo/Etc/UTC share/zoneinfo/UTC
       share/zoneinfo/tzdata.zi share/zoneinfo/zone1970.tab`,
     changes: ["WORKDIR /code"],
@@ -65,6 +85,19 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
       fs.chownSync(join(root, "var/www/html/uploads"), WWW_DATA, WWW_DATA);
     },
   },
+  postgres: {
+    packages: `postgresql-15 postgresql-client-15 libicu72 libxml2 tzdata ${LIBPQ}`,
+    programs: `${PG}/bin/postgres ${PG}/bin/initdb ${PG}/bin/pg_isready ${PG}/lib/plpgsql.so
+      ${PG}/lib/dict_snowball.so`,
+    data: "share/postgresql/15 share/zoneinfo/UTC",
+    changes: ["USER postgres", "STOPSIGNAL SIGINT", 'CMD ["start"]'],
+    finish(root) {
+      writeFiles(root, { "usr/bin/start": POSTGRES_START });
+      fs.symlinkSync(`/usr/${PG}/bin/pg_isready`, join(root, "usr/bin/pg_isready"));
+      fs.mkdirSync(join(root, PGDATA), { recursive: true });
+      fs.chownSync(join(root, PGDATA), POSTGRES, POSTGRES);
+    },
+  },
   etcd: { packages: "etcd-server etcd-client", programs: "bin/etcd bin/etcdctl" },
   redis: {
     packages: "redis-tools libatomic1 libjemalloc2 liblzf1",
@@ -79,12 +112,16 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   },
 };
 
-export function buildStackImages(directory: string): readonly ToolImage[] {
+export function buildStackImages(
+  directory: string,
+  names: readonly string[],
+): readonly ToolImage[] {
+  const recipes = Object.entries(RECIPES).filter(([name]) => names.includes(name));
   const unpacked = join(directory, "packages");
-  const packages = new Set(Object.values(RECIPES).flatMap((recipe) => split(recipe.packages)));
+  const packages = new Set(recipes.flatMap(([, recipe]) => split(recipe.packages)));
   for (const file of downloadPackages([...packages])) execFileSync("dpkg", ["-x", file, unpacked]);
   const locate = (paths = "") => split(paths).map((path) => join(unpacked, "usr", path));
-  return Object.entries(RECIPES).map(([name, { programs, data, changes = [], finish }]) => {
+  return recipes.map(([name, { programs, data, changes = [], finish }]) => {
     const root = join(directory, name);
     const libraries = listLibraries(locate(programs), unpacked);
     for (const path of [...locate(programs), ...locate(data), ...libraries]) {

@@ -7,22 +7,12 @@
  * confirms each write with `WAIT`, and retries for up to 45 s. So its requests do not fail, but
  * writes wait while there is no replica.
  */
-import { execFile, execFileSync } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
-import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiTask } from "@skein/common/api/objects";
-import { must } from "@skein/common/assert";
-import { CLI_SCRIPT_PATH, findPackageRoot } from "@skein/common/system/install/program-package";
-import { findHostTool } from "@skein/common/system/process/host-tool";
-import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
-import { BridgedHosts } from "../hosts/network.ts";
-import { needContainerNetworks } from "../images/busybox.ts";
-import { Server } from "../support/server.ts";
 import { pause, until } from "../support/wait.ts";
-import { buildStackImages } from "./stack-images.ts";
+import { useLab } from "./lab.ts";
 import { readJson, send, slowly, upload, visitDuring } from "./visitors.ts";
 
 const DEADLINE_MS = 180_000;
@@ -30,32 +20,18 @@ const POLL_MS = 500;
 const KB = 1024;
 const MB = 1024 * KB;
 const ALL = [1, 2, 3];
-const OS_RELEASE = "/etc/os-release";
-const SKEIN = join(findPackageRoot(), CLI_SCRIPT_PATH);
-const PROJECTS = join(findPackageRoot(), "test/real-programs/projects");
 
 describe("Compose files with Debian's programs, on three servers", function () {
   this.timeout(4 * DEADLINE_MS);
-  const hosts = new BridgedHosts(ALL.length);
-  const servers: Server[] = [];
-  let manager: Server;
-  let scratch: string | undefined;
-  let laptop: string;
+  const lab = useLab(ALL.length, ["django", "nginx", "php-fpm", "etcd", "redis"]);
+  const { hosts } = lab;
   /** The name of the current project, and of its stack. */
   let project: string;
 
   const poll = <T>(what: string, check: () => Promise<T | false>) =>
     until(DEADLINE_MS, what, () => pause(POLL_MS).then(check));
 
-  function run(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
-    const env = { PATH: process.env["PATH"], HOME: laptop, SKEIN_HOST: `unix://${manager.socket}` };
-    const options = { env, cwd: join(laptop, project), timeout: DEADLINE_MS };
-    return new Promise((resolve) => {
-      execFile(SKEIN, args, options, (error, out, err) => {
-        resolve({ code: error === null ? 0 : (error.code ?? error.signal), output: out + err });
-      });
-    });
-  }
+  const run = (...args: readonly string[]) => lab.run(project, ...args);
 
   async function skein(args: string, expectedCode = 0): Promise<string> {
     const { code, output } = await run(...args.split(" "));
@@ -65,16 +41,12 @@ describe("Compose files with Debian's programs, on three servers", function () {
 
   const deploy = (expectedCode = 0) => skein(`stack deploy ${project}`, expectedCode);
 
-  function edit(file: string, from: string | RegExp, to: string): void {
-    const path = join(laptop, project, file);
-    const before = fs.readFileSync(path, "utf8");
-    expect(before.replace(from, to), `the edit of ${file}`).not.to.equal(before);
-    fs.writeFileSync(path, before.replace(from, to));
-  }
+  const edit = (file: string, from: string | RegExp, to: string) =>
+    lab.edit(join(project, file), from, to);
 
   async function listTasks(service: string): Promise<readonly ApiTask[]> {
     const filters = JSON.stringify({ service: [`${project}_${service}`] });
-    return manager.get(`/tasks?filters=${encodeURIComponent(filters)}`);
+    return lab.manager.get(`/tasks?filters=${encodeURIComponent(filters)}`);
   }
 
   /** Deploys a new release of these services. Exit code 0 must mean that it runs. */
@@ -94,50 +66,16 @@ describe("Compose files with Debian's programs, on three servers", function () {
   function useProject(name: string): void {
     before(`a checkout of ${name}`, () => {
       project = name;
-      const cwd = join(laptop, name);
-      fs.cpSync(join(PROJECTS, name), cwd, { recursive: true });
-      const commit = "git -c user.name=test -c user.email=test@example.com commit -m first";
-      const env = { PATH: process.env["PATH"], HOME: laptop };
-      execFileSync("sh", ["-ec", `git init -b main; git add .; ${commit}`], { cwd, env });
+      lab.checkOut(name, name);
     });
     after(`remove ${name}`, () => run("stack", "rm", name));
   }
 
-  before("three servers with the images", async function () {
-    needContainerNetworks(this);
-    const system = fs.existsSync(OS_RELEASE) ? fs.readFileSync(OS_RELEASE, "utf8") : "";
-    if (!system.includes("VERSION_CODENAME=bookworm") || findHostTool("git") === "") {
-      skip(this, "it needs git, and Debian 12 for the names of its packages");
-    }
-    scratch = fs.mkdtempSync(join(tmpdir(), "skein-stacks-"));
-    laptop = join(scratch, "laptop");
-    fs.mkdirSync(laptop);
-    const images = buildStackImages(scratch);
-    await hosts.make();
-    servers.push(...ALL.map((at) => new Server(`server-${at}`, hosts, at)));
-    manager = must(servers[0], "the first server");
-    for (const server of servers)
-      await server.sh(`mount -t tmpfs none ${laptop}; ${SKEIN} install`);
-    await manager.sh(`docker swarm init --advertise-addr ${manager.address}`);
-    const token = (await manager.sh("docker swarm join-token -q worker")).trim();
-    for (const worker of servers.slice(1)) {
-      await worker.sh(`docker swarm join --token ${token} ${manager.address}:2377`);
-    }
-    for (const { name, root, changes } of images) {
-      const options = changes.map((change) => `--change '${change}'`).join(" ");
-      await manager.sh(`tar -c -C ${root} . | docker import ${options} - ${name}`);
-    }
-  });
   afterEach("logs of a failure", async function () {
     if (this.currentTest?.state !== "failed") return;
-    for (const { log } of servers) console.log(log.match(/^\{.*/gm)?.slice(-10).join("\n"));
+    for (const { log } of lab.servers) console.log(log.match(/^\{.*/gm)?.slice(-10).join("\n"));
     console.log((await run("stack", "ps", project)).output);
     console.log((await run("logs", "--tail", "15", project)).output);
-  });
-  after(async () => {
-    for (const server of servers.toReversed()) await server.remove();
-    await hosts.remove();
-    if (scratch !== undefined) fs.rmSync(scratch, { recursive: true, force: true });
   });
 
   /** A deploy returns when the leader has the result. The other nodes get their routes later. */

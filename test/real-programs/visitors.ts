@@ -62,26 +62,31 @@ export async function upload(url: string, bytes: number, sending?: Sending): Pro
   return digest;
 }
 
-/**
- * Repeats each visit from before `work` until after it, and fails if one has failed. Returns the
- * distinct results of the visits.
- */
-export async function visitDuring(
+export interface Visit {
+  /** The visit's result, or the time and text of its error. */
+  readonly result: string;
+  readonly hasFailed: boolean;
+  /** On the clock of `performance.now`. */
+  readonly startedAt: number;
+  readonly endedAt: number;
+}
+
+/** Repeats each visit from before `work` until after it. Returns them as they have ended. */
+export async function recordVisits(
   visits: readonly (() => Promise<string>)[],
   work: () => Promise<unknown>,
-): Promise<readonly string[]> {
-  const results: string[] = [];
-  const failures: string[] = [];
+): Promise<readonly Visit[]> {
+  const recorded: Visit[] = [];
   const over = new AbortController();
-  let longestMs = 0;
   const loops = visits.map(async (visit) => {
     while (!over.signal.aborted) {
-      const since = performance.now();
+      const startedAt = performance.now();
+      const record = (result: string, hasFailed: boolean) =>
+        recorded.push({ result, hasFailed, startedAt, endedAt: performance.now() });
       await visit().then(
-        (result) => results.push(result),
-        (error) => failures.push(`${new Date().toISOString()} ${String(error).slice(0, 400)}`),
+        (result) => record(result, false),
+        (error) => record(`${new Date().toISOString()} ${String(error).slice(0, 400)}`, true),
       );
-      longestMs = Math.max(longestMs, Math.round(performance.now() - since));
       await sleep(VISIT_PAUSE_MS);
     }
   });
@@ -91,7 +96,19 @@ export async function visitDuring(
     over.abort();
     await Promise.all(loops);
   }
-  console.log(`      ${results.length + failures.length} requests, the longest ${longestMs} ms`);
+  return recorded;
+}
+
+/** Like `recordVisits`, but fails if a visit has failed. Returns the distinct results. */
+export async function visitDuring(
+  visits: readonly (() => Promise<string>)[],
+  work: () => Promise<unknown>,
+): Promise<readonly string[]> {
+  const recorded = await recordVisits(visits, work);
+  const longestMs = Math.max(...recorded.map(({ startedAt, endedAt }) => endedAt - startedAt));
+  console.log(`      ${recorded.length} requests, the longest ${Math.round(longestMs)} ms`);
+
+  const failures = recorded.filter(({ hasFailed }) => hasFailed).map(({ result }) => result);
   expect(failures, failures.join("\n")).to.have.length(0);
-  return [...new Set(results)];
+  return [...new Set(recorded.map(({ result }) => result))];
 }

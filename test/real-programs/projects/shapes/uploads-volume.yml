@@ -1,0 +1,7 @@
+services:
+  web:
+    ports: ["${PORT}:8000"]
+    volumes: [uploads:/uploads]
+
+volumes:
+  uploads:
