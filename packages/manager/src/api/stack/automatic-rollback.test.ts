@@ -364,7 +364,7 @@ describe("a failed service", () => {
     const { ports } = stack.named("web");
     stack.deploy(app(2, { ports: ["81:80"] }));
     stack.create("s_other", { ports });
-    expect(stack.crash("web").pass(3).state).to.equal("other=sleep web=v2 worker=v1");
+    expect(stack.crash("web").finish().state).to.equal("other=sleep web=v2 worker=v1");
     expect(stack.undo("web")).to.include("already in use");
   });
 });

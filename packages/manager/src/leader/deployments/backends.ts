@@ -41,9 +41,9 @@ export function getBackendPorts(state: DeploymentState, row: ServiceProgress): r
 export function isBooting(state: DeploymentState, row: ServiceProgress): boolean {
   if (getBackendPorts(state, row).length === 0) return false;
 
+  const timeoutMs = row.service.spec.updateDeadlineMs ?? UPDATE_ROTATION_MS_MAX;
   return listSlotStates(state.view, row.service).some(({ slot, task }) => {
     if (task === undefined || slot.failures > 0 || !isServingOrBusy(task)) return false;
-    const deadline = getServingSince(task) + (task.spec.updateDeadlineMs ?? UPDATE_ROTATION_MS_MAX);
-    return !task.status.listens?.length && state.now < deadline;
+    return !task.status.listens?.length && state.now < getServingSince(task) + timeoutMs;
   });
 }
