@@ -42,6 +42,11 @@ const DEPLOYMENTS = {
     exitCode: 1,
     serves: 1,
   },
+  "slow start": {
+    edits: [["gunicorn.conf.py", "bind", "import time; time.sleep(30); bind"]],
+    exitCode: 0,
+    serves: 2,
+  },
   "wrong port": { edits: [["gunicorn.conf.py", "8000", "8001"]], exitCode: 1, serves: 1 },
   "write, then crash": {
     edits: [["shop/wsgi.py", "import os", 'open("/uploads/photo", "w"); import missing_module']],
@@ -64,7 +69,7 @@ type DeploymentName = keyof typeof DEPLOYMENTS;
 const COMMON = ["good", "crash at import", "500 for everything"] as const;
 const SHAPES: Readonly<Record<string, readonly DeploymentName[]>> = {
   plain: COMMON,
-  "own-proxy": [...COMMON, "wrong port"],
+  "own-proxy": [...COMMON, "slow start", "wrong port"],
   "uploads-volume": [...COMMON, "write, then crash"],
   "migration-at-start": COMMON,
   "side-worker": [...COMMON, "migration, then worker crash"],
