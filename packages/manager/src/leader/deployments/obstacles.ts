@@ -2,7 +2,7 @@
 import { configId, secretId } from "@skein/common/ids";
 import { findLabelRow } from "@skein/common/model/labels/read";
 import { splitLabelList } from "@skein/common/model/labels/values";
-import { isWritableBind, type Mount } from "@skein/common/model/mount";
+import { isLastingAndWritable } from "@skein/common/model/mount";
 import { isSuccessorPort } from "@skein/common/model/port-address";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { Stack } from "@skein/common/model/stack";
@@ -71,12 +71,6 @@ function explainWrittenData(
 
 function mayHaveStarted({ nodeId, desired, status }: Task): boolean {
   return nodeId !== undefined && desired !== "ready" && status.state !== "rejected";
-}
-
-function isLastingAndWritable(mount: Mount): boolean {
-  const { kind, source, readOnly, storage } = mount;
-  if (kind !== "volume") return isWritableBind(mount);
-  return source !== "" && readOnly !== true && storage !== "memory";
 }
 
 /** `current` is absent for a service that was removed without a successor. */
