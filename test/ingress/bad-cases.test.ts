@@ -69,7 +69,7 @@ describe("ingress, bad cases", function () {
   it("all tasks down: a 503 or a reset, at once for every client but the first", async () => {
     const http = await publish([], { protocol: "http" });
     expect((await raw(http, GET)).text).to.match(
-      /^HTTP\/1\.1 503 [^]*no task of web\d+ is available\. .*=tcp\.\r[^]*\n503 [\w ]+\n$/,
+      /^HTTP\/1\.1 503 [^]*no task of web\d+ is available\. Run .*\r[^]*\n503 [\w ]+\n$/,
     );
     const second = await within(2000, "a 503 without a wait for a task", raw(http, GET));
     expect(second.text).to.match(/^HTTP\/1\.1 503 [^]*Retry-After: 1/);
