@@ -338,7 +338,7 @@ describe("container images", function () {
     it("are reported if they ignore their stop signal, and not if they handle it", async () => {
       const digest = await fetched();
       // Like Node.js, the first has a handler that removes itself.
-      const stops = ["trap - TERM", "echo told"].map(async (handler) => {
+      const stops = ["trap - TERM", "echo handled"].map(async (handler) => {
         const script = `trap '${handler}' TERM; echo ready; while :; do sleep 0.05; done`;
         const task = contained(digest, ["sh", "-c", script], { stopGraceMs: 2000 });
         await bench.started(task);
