@@ -138,6 +138,10 @@ export const RELEASES: readonly Release[] = [
       "Deployments that are judged by their site",
       "automatic rollbacks past an untouched volume",
       "going forward again after an automatic rollback",
+      "[changes by hand that join a deployment](../reference/deployments.md)",
+      "a repeated `stack rollback` that joins the first",
+      "the order of two deployments",
+      "a rename that keeps its port during a migration",
     ],
   },
 ];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { TaskStatus } from "@skein/common/model/task";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
+import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
 import { until } from "../support/wait.ts";
 import { type RunOptions, Shell } from "./support/shell.ts";
@@ -128,6 +129,64 @@ describe("a command that waits for a rollout", function () {
       "web: {image: host, command: [run], deploy: {mode: global}}",
     );
     expect(refused.err).to.include("there is nothing to roll back");
+  });
+
+  it("follows its deployment through a restart by hand, but not through a rollback", async () => {
+    const file = (version: string, monitor: string) =>
+      `web: {image: host, command: [run, ${version}], ` +
+      `deploy: {update_config: {monitor: ${monitor}}, rollback_config: {monitor: 1ms}}}`;
+    await deploy("joined", file("a", "1ms"));
+    const restarted = deploy("joined", file("b", "2s"));
+    await reach("a trial", () => find("joined_web")?.trial);
+    await skein("restart -d joined_web");
+    expect((await restarted).code, (await restarted).err).to.equal(0);
+
+    const left = deploy("joined", file("c", "5m"));
+    await reach("c is on trial", () => find("joined_web")?.trial?.durationMs === 300_000);
+    const scaled = await skein("scale -d joined_web=2");
+    expect(scaled.err).to.include("a rollback of it will keep this change");
+    const to = find("joined_web")?.history?.[1]?.specIndex;
+    await skein(`rollback -d --to ${to} joined_web`);
+    expect((await left).err).to.include("joined_web: it was rolled back by hand");
+    expect((await left).code).to.equal(1);
+  });
+
+  it("joins a rollback that runs, and says so before it undoes one", async () => {
+    const quick = "deploy: {update_config: {monitor: 1ms}, rollback_config: {monitor: 1ms}}";
+    const file = (version: string) => `web: {image: host, command: [${version}], ${quick}}`;
+    const readVersion = () => find("twice_web")?.spec.task.process.args.join();
+    for (const version of ["run, a", "run, b"]) await deploy("twice", file(version));
+    expect((await skein("stack rollback twice")).err).to.not.include("undoes");
+    const undone = await skein("stack rollback twice");
+    expect([undone.code, readVersion()]).to.deep.equal([0, "run,b"]);
+    expect(undone.err).to.include("The last change of stack twice was a rollback");
+    expect((await skein("rollback twice_web")).err).to.include(
+      "of service twice_web was a rollback",
+    );
+
+    const { start } = cluster;
+    cluster.start = () => ({ state: "preparing", message: "preparing" });
+    await skein("stack rollback -d --to 2 twice");
+    const repeats = [await skein("stack rollback -d twice"), await skein("rollback -d twice_web")];
+    cluster.start = start;
+    for (const { err } of repeats) expect(err).to.include("still runs, and this command joins it");
+    expect(readVersion()).to.equal("run,b");
+  });
+
+  it("stops if a later deployment came first, even one that changed nothing", async () => {
+    const web = "web: {image: host, command: [run], deploy: {replicas: 0}}";
+    const socket = cluster.managers[0]?.socket ?? "";
+    const body = { Compose: { services: { web: { image: "host", command: "run" } } } };
+    const send = async (started: string) =>
+      (await requestApi(socket, `POST /skein/v1/stacks/race?started=${started}`, { body })).status;
+    const readClock = async () =>
+      Object((await requestApi(socket, "GET /skein/v1/clock")).body).Now;
+    for (const round of ["creates the stack", "changes nothing"]) {
+      const started = await readClock();
+      await deploy("race", web);
+      expect(await send(started), round).to.equal(409);
+    }
+    expect(await send(await readClock())).to.equal(200);
   });
 
   it("waits for the removal of a job whose task still runs", async () => {

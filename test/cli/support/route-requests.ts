@@ -146,6 +146,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /networks/prune": [200],
 
   "POST /skein/v1/stacks/{id}": [200, { ...own, body: { Compose: stack } }],
+  "GET /skein/v1/clock": [200],
   "GET /skein/v1/stacks": [200],
   "GET /skein/v1/stacks/{id}": [200, own],
   "POST /skein/v1/stacks/{id}/rollback": [200, { ...own, query: "to=1" }],

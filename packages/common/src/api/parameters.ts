@@ -138,7 +138,7 @@ export const SKEIN_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly 
   "GET /services/{id}/logs": ["access", "framed", "until", "deleted", "origin"],
   "GET /tasks": ["brief"],
   "GET /tasks/{id}/logs": ["framed", "until", "deleted", "origin"],
-  "POST /services/{id}/update": ["to"],
+  "POST /services/{id}/update": ["to", "no-undo"],
   "POST /images/load": ["transient"],
 };
 

@@ -61,6 +61,7 @@ export const READ_ONLY_ENDPOINTS: ReadonlySet<string> = new Set<Endpoint>([
   "GET /skein/v1/volumes/{id}/history",
   "GET /skein/v1/clients",
   "GET /skein/v1/alerts",
+  "GET /skein/v1/clock",
   "GET /skein/v1/stacks",
   "GET /skein/v1/bundles",
   "GET /skein/v1/images",

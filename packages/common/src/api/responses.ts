@@ -112,6 +112,7 @@ export const RESPONSE_SCHEMAS = {
   "POST /skein/v1/alerts": webhookResponseSchema,
   "POST /skein/v1/alerts/{id}/test": v.object({ error: v.exactOptional(v.string()) }),
   "GET /skein/v1/networks/audit": skein.networkAuditSchema,
+  "GET /skein/v1/clock": skein.clockSchema,
   "GET /skein/v1/stacks": v.array(skein.stackSummarySchema),
   "GET /skein/v1/stacks/{id}": skein.stackResponseSchema,
   "POST /skein/v1/stacks/{id}": skein.deployedStackSchema,

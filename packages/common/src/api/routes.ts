@@ -122,6 +122,7 @@ const TABLE = [
   ["POST", "/networks/prune", "network-prune", "cluster"],
   ["GET", "/networks/{id}", "network-inspect", "cluster"],
   ["DELETE", "/networks/{id}", "network-remove", "cluster"],
+  ["GET", "/skein/v1/clock", "clock", "cluster"],
   ["GET", "/skein/v1/stacks", "stack-list", "cluster"],
   ["GET", "/skein/v1/stacks/{id}", "stack-inspect", "cluster"],
   ["POST", "/skein/v1/stacks/{id}", "stack-deploy", "cluster"],

@@ -191,6 +191,9 @@ export const stackSummarySchema = v.object({
 });
 export type StackSummary = Decoded<typeof stackSummarySchema>;
 
+/** `Now` orders the start of a deployment among others. Clients pass it on as `started`. */
+export const clockSchema = v.looseObject({ Now: v.string() });
+
 export const stackResponseSchema = v.looseObject({
   /** The last revision is being deployed, and a failure would undo it. */
   MayReturn: v.exactOptional(v.boolean()),
@@ -201,6 +204,8 @@ export const stackResponseSchema = v.looseObject({
       Number: v.number(),
       At: v.string(),
       Note: v.string(),
+      /** A reading of `GET /skein/v1/clock`. Absent for a revision of an earlier release. */
+      Started: v.exactOptional(v.string()),
       Compose: v.unknown(),
       /** The stored config or secret behind each key. Other contents have another name. */
       Files: v.array(v.object({ Kind: v.string(), Key: v.string(), Name: v.string() })),

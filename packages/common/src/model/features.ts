@@ -132,7 +132,7 @@ export const FEATURES = {
   /** A service's `prefetched`, and `diskReserve` in a node's description. */
   prefetch: 16,
 
-  /** Deployments are judged by their site, and supervised through an automatic rollback. */
+  /** Deployments are judged by their site, and supervised through rollbacks and other commands. */
   siteEvidence: 17,
 } as const;
 

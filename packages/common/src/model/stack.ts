@@ -56,8 +56,9 @@ export const releaseFailureSchema = v.object({
   /**
    * Since command version 17. `trial`: `monitor: 0s` would have deployed it. `site`: so would it,
    * and no task failed, but most requests did. `service` is then only the likeliest cause.
+   * `user`: nothing failed, but a user took the service out of the deployment.
    */
-  cause: v.exactOptional(v.picklist(["trial", "site"])),
+  cause: v.exactOptional(v.picklist(["trial", "site", "user"])),
   /** The site did worse after the automatic rollback, so that was undone. */
   wentForward: mark,
 });
@@ -78,6 +79,10 @@ export const releaseChangeSchema = v.object({
   isInherited: flag,
   /** Its tasks kept ending before the deployment too. Since command version 17. */
   wasFailing: mark,
+  /** An update by hand has joined the change, so `spec` and `before` have it. Since version 17. */
+  isJoined: mark,
+  /** With that update, `before` is a version that has never run. */
+  isUntried: mark,
 });
 export type DeploymentChange = Decoded<typeof releaseChangeSchema>;
 
@@ -114,10 +119,16 @@ const stackReleaseSchema = v.object({
   baseline: v.exactOptional(siteBaselineSchema),
   observed: v.exactOptional(observationsSchema),
   rollback: v.exactOptional(automaticRollbackSchema),
+  /** The deployment before this one was rolled back while this one waited. Since version 17. */
+  superseded: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing"])),
   /** The row's version before the reports that have been its only writes since. */
   reportedAfter: v.exactOptional(count),
 });
 export type Deployment = Decoded<typeof stackReleaseSchema>;
+
+/** A reading of the leader's Raft index and store time. No client's clock is part of it. */
+export const timestampSchema = v.object({ index: count, time: count });
+export type Timestamp = Decoded<typeof timestampSchema>;
 
 export const stackRevisionSchema = v.object({
   /** From 1, one higher at each deployment that changed something. */
@@ -129,6 +140,10 @@ export const stackRevisionSchema = v.object({
   /** The merged, completed Compose tree as JSON, without contents of configs and secrets. */
   compose: text,
   files: v.array(stackFileSchema),
+  /** When its command started, before any build. Since command version 17. */
+  started: v.exactOptional(timestampSchema),
+  /** The number of the revision that a manual rollback went to. Since command version 17. */
+  rolledBackTo: v.exactOptional(count),
   /** The next revision came while changes of this one were still held or could be undone. */
   abandoned: v.exactOptional(v.literal(true)),
   /** Since command version 16. `returned` marks the revision that an automatic rollback adds. */

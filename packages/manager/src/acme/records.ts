@@ -5,6 +5,7 @@
 import { CERTIFICATE_SECRET_PREFIX, getCertificateSecretName } from "@skein/common/model/domain";
 import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
+import { awaitsPorts } from "../store/ports.ts";
 import type { ClusterView } from "../store/view.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -63,8 +64,9 @@ export function getOrderSecretName(host: string): string {
 }
 
 /** The hosts of a service whose certificates the cluster orders. */
-export function listAcmeHosts({ spec, removed }: Service): readonly string[] {
-  const isWanted = removed !== true && spec.labels["skein.tls"] === undefined;
+export function listAcmeHosts(service: Service): readonly string[] {
+  const { spec, removed } = service;
+  const isWanted = !removed && !awaitsPorts(service) && spec.labels["skein.tls"] === undefined;
   return isWanted ? (spec.domain?.hosts ?? []) : [];
 }
 

@@ -79,13 +79,19 @@ export function listWrittenSpecs(command: Command): readonly ServiceSpec[] {
   return isServiceWrite(command) ? [command.spec] : [];
 }
 
-/** The marks of a failure's rows come only with `rollback`. */
+/** The marks of a failure's rows come only with `rollback` or `superseded`. */
 function usesSiteEvidence(command: Command): boolean {
+  if (command.kind === "create-service") return command.dependsOn !== undefined;
+  if (command.kind === "update-service") return command.joins !== undefined;
   if (command.kind === "end-release") {
-    return (command.rollback ?? command.site ?? command.failure?.cause) !== undefined;
+    const { rollback, superseded, site, failure } = command;
+    return (rollback ?? superseded ?? site ?? failure?.cause) !== undefined;
   }
   if (command.kind !== "write-stack") return false;
-  return "baseline" in command || command.changes?.some((row) => row.wasFailing) === true;
+
+  const { baseline, revision, changes = [] } = command;
+  const isMarked = changes.some((row) => row.wasFailing ?? row.isUntried);
+  return isMarked || (baseline ?? revision?.started ?? revision?.rolledBackTo) !== undefined;
 }
 
 /** Fields added after the first version, with the feature that added each, in any order. */

@@ -53,7 +53,16 @@ import { trialSchema } from "@skein/common/model/trial";
 import { trustSchema } from "@skein/common/model/trust";
 import { volumeCopySchema, volumeReportSchema } from "@skein/common/model/volume";
 import { volumeSetSchema } from "@skein/common/model/volume-set";
-import { count, type Decoded, flag, id, shortText, stringMap, variant } from "@skein/common/schema";
+import {
+  count,
+  type Decoded,
+  flag,
+  id,
+  shortText,
+  stringMap,
+  text,
+  variant,
+} from "@skein/common/schema";
 import * as v from "valibot";
 import type { CommandErrorCode } from "./error-codes.ts";
 
@@ -156,6 +165,8 @@ const simpleCommandSchema = variant("kind", [
     spec: serviceSpecSchema,
     /** False: a job does not run. */
     run: v.exactOptional(flag),
+    /** It is created as a held change: without tasks or ports until these services are ready. */
+    dependsOn: v.exactOptional(text),
   }),
   /** `rollback`: swap spec and previous spec; `spec` is then ignored. */
   v.object({
@@ -174,6 +185,8 @@ const simpleCommandSchema = variant("kind", [
     trialMs: v.exactOptional(count),
     /** The write undoes a failed deployment, and counts as a rollback. */
     undoes: v.exactOptional(v.pick(updateStatusSchema, ["failedTask", "reason"])),
+    /** The write joins its stack's running deployment, whose change it amends. */
+    joins: v.exactOptional(v.pick(releaseChangeSchema, ["index", "before", "isUntried"])),
   }),
   /** Records a trial's evidence or its end. A no-op unless the trial of `since` is still open. */
   v.object({
@@ -430,7 +443,9 @@ const writeStackSchema = v.object({
   /** Version of the row that was read; 0: there is no such stack yet. */
   version: count,
   /** If absent, the stack is removed. */
-  revision: v.exactOptional(v.pick(stackRevisionSchema, ["note", "compose", "files"])),
+  revision: v.exactOptional(
+    v.pick(stackRevisionSchema, ["note", "compose", "files", "started", "rolledBackTo"]),
+  ),
   /**
    * Starts a deployment. To keep the entry small, `spec` defaults to what the steps write. Only an
    * inherited change has `index` and `before`.
@@ -438,7 +453,14 @@ const writeStackSchema = v.object({
   changes: v.exactOptional(
     v.array(
       v.object({
-        ...v.pick(releaseChangeSchema, ["name", "returns", "spec", "before", "wasFailing"]).entries,
+        ...v.pick(releaseChangeSchema, [
+          "name",
+          "returns",
+          "spec",
+          "before",
+          "wasFailing",
+          "isUntried",
+        ]).entries,
         index: v.exactOptional(count),
       }),
     ),
@@ -461,15 +483,21 @@ const endReleaseSchema = v.object({
   /** The automatic rollback is supervised from here on. */
   rollback: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing", "hasSiteFailed"])),
   site: v.exactOptional(siteResultSchema),
+  /** The failure and the steps are those of the deployment before, and this one goes on. */
+  superseded: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing"])),
   steps: v.array(simpleCommandSchema),
 });
 
-export const commandSchema = variant("kind", [
+export type Command =
+  | Decoded<typeof simpleCommandSchema>
+  | Decoded<typeof writeStackSchema>
+  | Decoded<typeof endReleaseSchema>;
+/** The annotation keeps the inferred types within the length that the compiler can write. */
+const commandSchema: v.GenericSchema<unknown, Command> = variant("kind", [
   simpleCommandSchema,
   writeStackSchema,
   endReleaseSchema,
 ]);
-export type Command = Decoded<typeof commandSchema>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { readonly kind: K }>;
 
 export const commandEnvelopeSchema = v.object({

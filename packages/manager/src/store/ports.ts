@@ -25,10 +25,13 @@ const ASSIGNED_PORT_FIRST = 30_000;
 /** Last automatically assigned port. With none free, a service gets `ports-exhausted`. */
 const ASSIGNED_PORT_LAST = 32_767;
 
+type PortsSpec = Pick<ServiceSpec, "ports" | "labels" | "domain">;
+type PortsView = Pick<StoreView, "cluster" | "portHolders">;
+
 /** Returns the ports with each unspecified ingress port assigned. `old` is set in an update. */
 export function assignPorts(
-  view: StoreView,
-  spec: Pick<ServiceSpec, "ports" | "labels" | "domain">,
+  view: PortsView,
+  spec: PortsSpec,
   old?: Service,
 ): Result<readonly PortSpec[], CommandError> {
   const { ports: wanted } = spec;
@@ -49,6 +52,36 @@ export function assignPorts(
     assigned.push(next.value);
   }
   return ok(assigned);
+}
+
+/** A service that is created held gets no port yet. Only a service that is to go may have them. */
+export function checkAwaitedPorts(
+  view: PortsView,
+  spec: PortsSpec,
+): Result<readonly PortSpec[], CommandError> {
+  const isStaying = ({ held }: Service): boolean => held === undefined || held.spec !== undefined;
+  const portHolders = (port: PortSpec) => view.portHolders(port).filter(isStaying);
+  const ports = assignPorts({ cluster: view.cluster, portHolders }, spec);
+  return ports.ok ? ok([]) : ports;
+}
+
+/** True for a service that was created held, and has yet to get its ports and domains. */
+export function awaitsPorts({ spec, ports }: Service): boolean {
+  return ports.length === 0 && spec.ports.length > 0;
+}
+
+/** True if the spec cannot get its ports while `holder` has them. */
+export function needsPortOf(
+  { cluster }: Pick<StoreView, "cluster">,
+  spec: PortsSpec,
+  holder: Service,
+): boolean {
+  const view = { cluster, portHolders: () => [holder] };
+  return spec.ports.some((port) => {
+    if (!holder.ports.some((other) => portKey(other) === portKey(port))) return false;
+    const request = { port, rules: listRoutingRules(view, spec, port) };
+    return port.mode === "host" || findConflict(view, request, undefined) !== undefined;
+  });
 }
 
 /** True for the repeated entries of port 443, which only name another port of the tasks. */
@@ -83,7 +116,7 @@ interface PortRequest {
 }
 
 /** Two host-mode ports conflict only on the same node, which the scheduler prevents. */
-function findConflict(view: StoreView, { port, rules }: PortRequest, old: Service | undefined) {
+function findConflict(view: PortsView, { port, rules }: PortRequest, old: Service | undefined) {
   for (const holder of view.portHolders(port)) {
     if (holder.id === old?.id) continue;
     const held = holder.ports.find((other) => portKey(other) === portKey(port));
@@ -111,7 +144,7 @@ interface Assignment {
 }
 
 function assignPort(
-  view: StoreView,
+  view: PortsView,
   { port, reserved, old }: Assignment,
 ): Result<PortSpec, CommandError> {
   const isFree = (candidate: PortSpec) =>

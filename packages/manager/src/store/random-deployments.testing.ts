@@ -1,6 +1,7 @@
 /** For tests only: random commands that start a stack's deployment, report on it, and end it. */
+import { serviceId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
-import { getStepIndex, isSupervised, type Stack } from "@skein/common/model/stack";
+import { getStepIndex, isSupervised, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { Command, CommandOf } from "./command.ts";
 import type { Draw } from "./random-draw.testing.ts";
 import type { ClusterView } from "./view.ts";
@@ -14,7 +15,27 @@ export function drawDeploymentCommand(view: ClusterView, draw: Draw, write: Writ
   if (stack === undefined) return start(view, draw, write);
 
   const end = drawEnd(view, draw, stack);
-  return hasFeature(view.cluster, "siteEvidence") ? supervise(draw, stack, end) : end;
+  if (!hasFeature(view.cluster, "siteEvidence")) return end;
+  return drawOverlap(view, draw, stack, end) ?? supervise(draw, stack, end);
+}
+
+/** An update that joins the deployment, a service that is created held, or a superseded version. */
+function drawOverlap(view: ClusterView, draw: Draw, stack: Stack, end: End): Command | undefined {
+  const { a, b, flag } = draw;
+  const [change] = stack.release?.changes ?? [];
+  const service = change && view.serviceByName(change.name);
+  if (service === undefined || change === undefined || a % 3 !== 1) return undefined;
+
+  const { id, version } = service;
+  const spec = { ...service.spec, labels: { [STACK_LABEL]: stack.name } };
+  if (b % 3 === 0) {
+    const joins = { index: change.index, before: service.spec, ...(flag && { isUntried: flag }) };
+    return { kind: "update-service", serviceId: id, version, spec, rollback: false, joins };
+  }
+  if (b % 3 === 1) return { ...end, superseded: { finishing: [change.name] } };
+
+  const created = { serviceId: serviceId(`held${b}`), spec: { ...spec, name: `held${b}` } };
+  return { kind: "create-service", ...created, dependsOn: "" };
 }
 
 function start(view: ClusterView, { a, b, flag }: Draw, write: Write): Write {
@@ -32,7 +53,9 @@ function start(view: ClusterView, { a, b, flag }: Draw, write: Write): Write {
   const before = { requests: a + b, failures: b };
   const entries = [{ port: 80, before, wasUp: flag, isProbed: true, hasLongPolls: false }];
   const baseline = isWatched && { baseline: { trialMs: a, entries } };
-  return { ...write, changes, ...baseline, steps: write.steps.slice(0, b % 2) };
+  const order = { started: { index: a, time: b }, ...(flag && { rolledBackTo: b }) };
+  const revision = isWatched && write.revision && { revision: { ...write.revision, ...order } };
+  return { ...write, ...revision, changes, ...baseline, steps: write.steps.slice(0, b % 2) };
 }
 
 /** Another service's ports make a step fail. */

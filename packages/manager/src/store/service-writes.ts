@@ -115,7 +115,7 @@ export function rollBackService(
 
 function nextTrial(
   { ctx }: StoreDraft,
-  { trial, updateStatus: before }: Service,
+  { trial, updateStatus: before, spec: { mode } }: Service,
   { trialMs, updateStatus, isDirty }: ServiceSpecChange & { readonly isDirty: boolean },
 ): Pick<Service, "trial"> {
   const start = (durationMs: number | undefined): Pick<Service, "trial"> =>
@@ -127,6 +127,9 @@ function nextTrial(
   if (isDirty) return start(trialMs);
   // Any write resumes a paused update. Scaling must not let a failed version past its trial.
   if (before?.state === "paused") return start(trialMs ?? open?.durationMs);
+  // A trial without a replica has tried nothing.
+  const wasEmpty = trial?.ended && mode.kind === "replicated" && mode.replicas === 0;
+  if (wasEmpty && ctx.commandVersion >= FEATURES.siteEvidence) return start(trialMs);
   return open === undefined ? {} : { trial: open };
 }
 

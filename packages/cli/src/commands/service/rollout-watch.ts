@@ -81,9 +81,10 @@ export class RolloutWatch {
     if (digests === undefined) return asReported;
     const digest = this.#resolveDigest(digests);
     const [inForce, previous] = digests.versions;
+    // A service that is created held has the same spec twice.
+    if (digest === digests.held) return asReported;
     if (digest === inForce?.digest) return { rollout: current };
     if (digest === null) return rollout.current && !digests.held ? asReported : undefined;
-    if (digest === digests.held) return asReported;
     const isUndone = rollout.cause === "rolled-back" || rollout.cause === "rollback-paused";
     return isUndone && digest === previous?.digest ? asReported : undefined;
   }

@@ -11,6 +11,7 @@ import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import { callApi, callRoute, connectApi, getServiceName, updateSpec } from "../shared/requests.ts";
 import { CommandError, print, printJson, printJsonText, printNotice } from "../shared/target.ts";
+import { sendRollback } from "../shared/undo-rollback.ts";
 import { printSpecChanges } from "./changes.ts";
 import type { ServiceCommandFlags, WrittenService } from "./finish.ts";
 import {
@@ -200,20 +201,18 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
       : await prepareServiceImage(api, flags.image, flags, what);
   const given = { ...flags, ...image, ...(await resolveNetworkIds(api, flags, what)) };
   const writeFiles = await resolveSecretConfigFlags(api, flags, what);
-  const { warnings, ...written } = await updateSpec({
-    api,
-    kind: "services",
-    name,
-    what,
-    headers,
-    ...(flags.rollback === true ? { query: rollbackQuery(flags) } : {}),
-    edit: (service) => {
-      if (flags.rollback === true) return service.Spec;
-      const spec = applyUpdateFlags(service, given);
-      writeFiles(spec);
-      return spec;
-    },
-  });
+  const edit = (service: ApiService): unknown => {
+    if (flags.rollback === true) return service.Spec;
+    const spec = applyUpdateFlags(service, given);
+    writeFiles(spec);
+    return spec;
+  };
+  const request = { api, kind: "services", name, what, headers, edit } as const;
+  const { warnings, ...written } = await (flags.rollback === true
+    ? sendRollback(what, (more) =>
+        updateSpec({ ...request, query: { ...rollbackQuery(flags), ...more } }),
+      )
+    : updateSpec(request));
   warnings.forEach(printNotice);
   await finishServiceCommand(flags, [written]);
 }

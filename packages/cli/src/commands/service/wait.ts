@@ -59,6 +59,20 @@ export class ConvergeError extends CommandError {
   }
 }
 
+/** The service was removed, or has another spec than the one that the command requested. */
+export class SupersededError extends CommandError {
+  readonly service: string;
+
+  constructor(name: string, message?: string) {
+    super(
+      message ??
+        `Cannot deploy service ${name}: the change was superseded by a later update or rollback\n` +
+          `The cluster rolls out the later change instead. Run: skein service history ${name}`,
+    );
+    this.service = name;
+  }
+}
+
 /** The pause between two polls. */
 const POLL_MS = 100;
 /** How long a wait outlasts a cluster that does not respond: time for a manager to restart. */
@@ -82,7 +96,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       const now = performance.now();
       const result = watch.check(reported, explained.specDigests, now);
       const { kind, rollout } = result;
-      if (kind === "superseded") throw createSupersededError(name);
+      if (kind === "superseded") throw new SupersededError(name);
       if (kind === "failed") return await failWithOutput(options, result, explained);
       if (!options.quiet) printNotices(progress, trial.check(rollout.trial));
       if (kind === "complete") return await describeResult(options, rollout, explained, progress);
@@ -108,7 +122,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
 export async function checkStillRequested(options: ConvergeOptions): Promise<void> {
   const { rollout, specDigests } = (await fetchExplanation(options)) ?? {};
   const result = rollout && new RolloutWatch(options, 0).check(rollout, specDigests, 0);
-  if (result?.kind === "superseded") throw createSupersededError(options.name);
+  if (result?.kind === "superseded") throw new SupersededError(options.name);
 }
 
 /** Runs a wait. A signal ends the process as usual, after a notice that nothing was cancelled. */
@@ -134,7 +148,7 @@ async function fetchExplanation(options: ConvergeOptions): Promise<ExplainRespon
   const what = `watch service ${name}`;
   if (response.error.status === 404) {
     if (requested && "digest" in requested && requested.digest === null) return undefined;
-    throw new CommandError(`Cannot ${what}: it was removed`);
+    throw new SupersededError(name, `Cannot ${what}: it was removed`);
   }
   const { message } = toCommandError(response.error, what);
   throw new CommandError(`${message}\nThe change was accepted. ${GOES_ON}`);
@@ -172,13 +186,6 @@ async function estimateRollout(
   const service = await fetchService(options);
   const tasks = await listTasks(api, [`service=${id}`], `watch service ${name}`);
   return estimator.estimate({ service, tasks, explained }, performance.now());
-}
-
-function createSupersededError(name: string): CommandError {
-  return new CommandError(
-    `Cannot deploy service ${name}: the change was superseded by a later update or rollback\n` +
-      `The cluster rolls out the later change instead. Run: skein service history ${name}`,
-  );
 }
 
 function printNotices(progress: ProgressLine, lines: readonly string[]): void {

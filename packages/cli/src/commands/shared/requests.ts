@@ -68,7 +68,28 @@ export function unwrapResponse<T>(response: Result<T, ApiCallError>, what: strin
 
 /** Builds the error for a failed call. It carries the HTTP status for users of the library. */
 export function toCommandError(error: ApiCallError, what: string): CommandError {
-  return Object.assign(new CommandError(formatCallError(error, what)), { status: error.status });
+  const failure = new CommandError(formatCallError(error, what));
+  callErrors.set(failure, error);
+  return Object.assign(failure, { status: error.status });
+}
+
+const callErrors = new WeakMap<object, ApiCallError>();
+
+/** The API's error behind a command's error, if there is one. */
+export function findCallError(error: unknown): ApiCallError | undefined {
+  return callErrors.get(Object(error));
+}
+
+/** Repeats a write that the cluster planned on a state that changed before it was applied. */
+export async function retryOnConflict<T>(write: (attempt: number) => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await write(attempt);
+    } catch (error) {
+      const isStale = findCallError(error)?.code === "version-conflict";
+      if (!isStale || attempt === UPDATE_ATTEMPTS_MAX) throw error;
+    }
+  }
 }
 
 /** `Cannot <what>: <reason>`. An error that already has this form is passed on as it is. */

@@ -9,7 +9,9 @@ export type RolloutsEnd =
   | { readonly kind: "complete" }
   /** `key` names the service in the Compose file. */
   | { readonly kind: "failed"; readonly key: string }
-  /** It timed out, or its change was replaced, perhaps by an automatic rollback. */
+  /** The service was changed or removed: by hand, by a later deployment, or by an automatic rollback. */
+  | { readonly kind: "changed"; readonly service: string }
+  /** It timed out, or the cluster did not respond. */
   | { readonly kind: "stopped" };
 
 /** `brief`: for an outcome that is about to be recorded. `full`: until the supervision ends. */
@@ -23,6 +25,7 @@ export function decidePatience(stack: StackResponse, number: number, end: Rollou
   const { Failure: failure } = own;
   if (failure?.undo) return Supervised ? "full" : "none";
   if (end.kind === "stopped") return "none";
+  if (end.kind === "changed") return Supervised ? "full" : "none";
 
   if (!Supervised) {
     // A failed deployment that was left in place succeeds once its rollouts are complete.

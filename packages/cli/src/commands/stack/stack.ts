@@ -1,27 +1,20 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
 
-import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
+import type { StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
-import { mapAt } from "@skein/common/compose/tree";
-import { STACK_LABEL, validateStackName } from "@skein/common/model/stack";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
 import { stringify } from "yaml";
-import type { ApiCallError, ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
-import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { diffLines } from "../../stack/diff.ts";
-import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
-import { type LoadedStack, loadStack, type StackLoadOptions } from "../../stack/load.ts";
+import { loadStack } from "../../stack/load.ts";
 import { formatOutcome } from "../../stack/outcome.ts";
-import type { ResolvedStack } from "../../stack/resolve.ts";
-import { buildImage } from "../image/build-image.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
 import { printServiceTable } from "../service/table.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { collectValues, parseCountFlag } from "../shared/flag-parsers.ts";
-import { callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import { callRoute, connectApi, retryOnConflict } from "../shared/requests.ts";
 import {
   CommandError,
   colours,
@@ -32,32 +25,14 @@ import {
   printTable,
 } from "../shared/target.ts";
 import { type ListFlags, printTaskTable } from "../shared/tasks.ts";
+import { sendRollback } from "../shared/undo-rollback.ts";
+import { type DeployFlags, deploy } from "./deploy.ts";
 import { diffPathRecords, listUnsentPaths } from "./diff-paths.ts";
+import { type FileFlags, load, toLoadOptions } from "./load-files.ts";
 import { removeStacks } from "./remove.ts";
-import { addWaitFlags, fetchStackServices, type ReportFlags, reportAndWait } from "./report.ts";
-import {
-  checkAbsoluteBinds,
-  checkMissingFiles,
-  deployWithPaths,
-  describeUploads,
-  prepareProjectPaths,
-  readRevisionPaths,
-} from "./send-paths.ts";
-import { RESOLVE_IMAGE_MODES, type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
-
-type FileFlags = GlobalFlags & {
-  readonly composeFile?: readonly string[];
-  readonly envFile?: readonly string[];
-  readonly profile?: readonly string[];
-};
-type DeployFlags = FileFlags &
-  ReportFlags & {
-    readonly allowMissingFiles?: boolean;
-    readonly build?: boolean;
-    readonly note?: string;
-    readonly replaceLabels?: boolean;
-    readonly resolveImage?: ResolveImageMode;
-  };
+import { addWaitFlags, fetchStackServices, reportAndWait } from "./report.ts";
+import { readRevisionPaths } from "./send-paths.ts";
+import { RESOLVE_IMAGE_MODES } from "./stack-images.ts";
 
 type Revision = StackResponse["Revisions"][number];
 
@@ -171,10 +146,14 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
         ...(flags.to !== undefined && { to: String(flags.to) }),
         ...(flags.replaceLabels && { "replace-labels": "1" }),
       };
-      const response = await callRoute(api, "POST /skein/v1/stacks/{id}/rollback", what, {
-        id: name,
-        query,
-      });
+      const response = await sendRollback(what, (more) =>
+        retryOnConflict(() =>
+          callRoute(api, "POST /skein/v1/stacks/{id}/rollback", what, {
+            id: name,
+            query: { ...query, ...more },
+          }),
+        ),
+      );
       await reportAndWait(api, name, response, { ...flags, isRollback: true });
     });
   stack
@@ -183,120 +162,6 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
     .option("-y, --yes", "Do not ask for confirmation")
     .examples("skein stack rm shop", "skein stack rm --volumes --yes preview-42")
     .run(removeStacks);
-}
-
-function toLoadOptions(flags: FileFlags): StackLoadOptions {
-  const environment = new Map(
-    Object.entries(process.env).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, value] as const],
-    ),
-  );
-  return {
-    files: flags.composeFile ?? [],
-    envFiles: flags.envFile ?? [],
-    profiles: flags.profile,
-    environment,
-  };
-}
-
-function load(flags: FileFlags, what: string): LoadedStack {
-  const loaded = loadStack(toLoadOptions(flags));
-  if (!loaded.ok) throw new CommandError(`Cannot ${what}:${lines(loaded.error)}`);
-  for (const name of loaded.value.unset)
-    printNotice(`variable ${name} is not set, using an empty string`);
-  return loaded.value;
-}
-
-function lines(all: readonly string[]): string {
-  const [only] = all;
-  return all.length === 1 ? ` ${only}` : all.map((line) => `\n  ${line}`).join("");
-}
-
-/** A script that rolls back after every error would undo the deployment before a refused one. */
-async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
-  const attempt = { mayBeAccepted: false };
-  try {
-    await sendAndWait(given, flags, attempt);
-  } catch (error) {
-    if (!(error instanceof CommandError) || attempt.mayBeAccepted || flags.plan) throw error;
-    throw new CommandError(
-      `${error.message}\nNothing was deployed, so there is nothing to roll back.`,
-    );
-  }
-}
-
-async function sendAndWait(
-  given: string | undefined,
-  flags: DeployFlags,
-  attempt: { mayBeAccepted: boolean },
-): Promise<void> {
-  const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
-  const name = given ?? loaded.name;
-  const what = `deploy stack ${name}`;
-  const invalid = validateStackName(name);
-  if (invalid !== undefined) {
-    const remedy = "Give it a name, as in skein deploy myapp, or set name: in the Compose file.";
-    throw new CommandError(`Cannot ${what}: ${invalid}\n${remedy}`);
-  }
-  const api = await connectApi(flags, what);
-  const session = { api, flags, what };
-  await checkAbsoluteBinds(session, { ...loaded, name }, flags.detach === true);
-  const prepared = await prepareProjectPaths(session, { ...loaded, name });
-  const paths = typeof prepared === "string" ? undefined : prepared;
-  if (!flags.allowMissingFiles) checkMissingFiles(session, loaded, paths, flags.build !== false);
-  const built = await buildStackImages(api, paths?.stack ?? { ...loaded, name }, flags);
-  const mode = flags.resolveImage ?? "always";
-  const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
-  const body = {
-    Compose: tree,
-    Configs: encodeContents(built, "configs"),
-    Secrets: encodeContents(built, "secrets"),
-    ...(flags.note === undefined ? {} : { Note: flags.note }),
-    ...(paths && { Paths: describeUploads(paths) }),
-  };
-  const send = async (isDry: boolean): Promise<DeployedStack> => {
-    const query = {
-      ...(flags.replaceLabels && { "replace-labels": "1" }),
-      ...(isDry && { "dry-run": "1" }),
-      ...(prepared !== "unsupported" && { paths: "1" }),
-    };
-    const options = { id: name, query, headers, body };
-    const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);
-    attempt.mayBeAccepted ||= !isDry && (result.ok || !isRefusal(result.error));
-    if (result.ok) return result.value;
-    throw toCommandError(withLineNumbers(result.error, loaded), what);
-  };
-  const isPlan = flags.plan === true;
-  const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
-  const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
-  for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))
-    printNotice(line);
-  await reportAndWait(api, name, response, {
-    ...flags,
-    paths: paths?.plan.paths,
-    file: loaded.fileNames,
-  });
-}
-
-/** After a lost connection or a lost leader, the change may still have been written. */
-function isRefusal({ status, code }: ApiCallError): boolean {
-  return (status >= 400 && status < 500) || status === 501 || code === "version-conflict";
-}
-
-/** Adds file and line to the cluster's error, which names only a service and a key. */
-function withLineNumbers(error: ApiCallError, { formatFinding }: LoadedStack): ApiCallError {
-  const message = error.message.replaceAll(
-    /^ {2}(services\.\S+): (.*)$/gm,
-    (_, path: string, reason: string) => `  ${formatFinding({ path, reason })}`,
-  );
-  return { ...error, message };
-}
-
-function encodeContents(stack: ResolvedStack, kind: "configs" | "secrets"): Record<string, string> {
-  const own = stack.contents.filter((content) => content.kind === kind);
-  return Object.fromEntries(
-    own.map((content) => [content.key, Buffer.from(content.data).toString("base64")]),
-  );
 }
 
 async function listStacks(flags: GlobalFlags): Promise<void> {
@@ -397,30 +262,4 @@ function listChangedFiles(older: Revision, newer: Revision): readonly string[] {
     const noun = Kind === "secrets" ? "secret" : "config";
     return [`~ ${noun} ${Key} changed: ${before} -> ${Name}`];
   });
-}
-
-/** Returns the stack to send to the cluster. Nothing is deployed unless every build succeeds. */
-async function buildStackImages(
-  api: ApiClient,
-  stack: LoadedStack,
-  flags: { readonly build?: boolean; readonly plan?: boolean },
-): Promise<ResolvedStack> {
-  const { builds, findings } = readStackBuilds(stack, stack.name);
-  for (const line of formatIgnoredKeys(findings.ignored, [...builds.keys()])) printNotice(line);
-  const images = new Map<string, string>();
-  for (const { build, services } of groupEqualBuilds(builds)) {
-    const [name = ""] = build.tags;
-    const use = (image: string): void => {
-      for (const service of services) images.set(service, image);
-    };
-    use(name);
-    if (flags.build === false) continue;
-    // `--plan` rebuilds no existing image. It builds a missing one, or the cluster would pull it.
-    const inspect = { method: "GET", path: `/images/${name}/json` } as const;
-    const isReused = flags.plan === true && (await api.call(inspect)).ok;
-    if (isReused)
-      printNotice(`${name} would be built first, which may update ${services.join(", ")}`);
-    else use((await buildImage(api, build, {})).Pinned);
-  }
-  return withBuiltImages(stack, images);
 }

@@ -39,6 +39,7 @@ describe("the patience for a deployment's outcome", () => {
     ["its service pauses", "failed", stack(GUARDED, { ...DEPLOYING, Compose: PAUSES }), "brief"],
     ["nothing can go back", "failed", stack(SUPERVISED, DEPLOYING), "brief"],
     ["the command timed out", "stopped", stack(GUARDED, DEPLOYING), "none"],
+    ["a service was restarted by hand", "changed", stack(GUARDED, DEPLOYING), "full"],
     ["it goes back", "stopped", stack(SUPERVISED, failed(UNDONE), RETURNED), "full"],
     ["it went back", "failed", stack({}, failed(UNDONE), RETURNED), "none"],
     ["it goes forward", "failed", stack(SUPERVISED, ...forward), "full"],
@@ -48,7 +49,7 @@ describe("the patience for a deployment's outcome", () => {
   ];
   for (const [title, kind, state, patience] of CASES) {
     it(`is ${patience} if ${title}`, () => {
-      expect(decidePatience(state, 2, { kind, key: "web" })).to.equal(patience);
+      expect(decidePatience(state, 2, { kind, key: "web", service: "s_web" })).to.equal(patience);
     });
   }
 });

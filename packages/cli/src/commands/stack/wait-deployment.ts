@@ -7,7 +7,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { adviseOnReadOnlyPaths, type PathPlan } from "../../stack/project-paths/plan.ts";
 import { suggestFix } from "../service/advice.ts";
 import { waitForLastOutput } from "../service/last-output.ts";
-import { ConvergeError } from "../service/wait.ts";
+import { ConvergeError, SupersededError } from "../service/wait.ts";
 import { getServiceName, toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { type StackWaitOptions, waitForServices } from "./converge-all.ts";
@@ -34,14 +34,19 @@ export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
   const names = Changes.filter(({ Kind }) => Kind === "service")
     .filter(({ Action }) => Action !== "remove" || digests !== undefined)
     .map(({ Name }) => Name);
-  const error = await waitForServices(api, names, { ...wait, digests }).catch(toFailure);
-  const seen = error instanceof ConvergeError ? error : undefined;
-
   const deadline = timeoutMs ? startedAt + timeoutMs : Number.POSITIVE_INFINITY;
-  const end = toRolloutsEnd(stack, error ?? undefined);
+  const first = await waitForServices(api, names, { ...wait, digests }).catch(toFailure);
+  const end = toRolloutsEnd(stack, first ?? undefined);
   const read = await waitForOutcome({ ...wait, revision, deadline }, end);
+
+  // The cluster judges a deployment together with the updates by hand that have joined it.
+  const isJoined = end.kind === "changed" && read.ok && followsJoin(read.value, revision);
+  const error = isJoined ? undefined : first;
+  const seen = error instanceof ConvergeError ? error : undefined;
   const polled = read.ok ? read.value : undefined;
   const failure = polled && findRevision(polled.state, revision)?.Failure;
+  if (polled && !wait.quiet && hasChanges(wait))
+    describeSuperseded(polled.state, revision).forEach(printNotice);
 
   // A rollback is never rolled back. This one wrote no revision, so the failure is not its own.
   if (wait.isRollback && failure?.undo) {
@@ -61,7 +66,26 @@ export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
     const reason = `timed out after ${(timeoutMs ?? 0) / 1000} s, while the site was being checked`;
     throw new CommandError(`Cannot wait for stack ${stack}: ${reason}\n${GOES_ON}`);
   }
+
+  if (isJoined) {
+    const kept = names.filter((name) => digests?.[name] !== null);
+    await waitForServices(api, kept, { ...wait, digests: undefined });
+  }
   await reportSuccess(wait, read.value);
+}
+
+/** A manager of an earlier release reports success even if the update replaced the new version. */
+function followsJoin({ state, patience }: PolledStack, number: number): boolean {
+  const own = findRevision(state, number);
+  if (!own?.Started || isReplaced(state, number)) return false;
+  return own.Outcome !== "deploying" || patience === "full";
+}
+
+/** The deployment before this one can fail while this one waits for a migration. */
+function describeSuperseded(state: StackResponse, number: number): readonly string[] {
+  const { Outcome, Failure } = findRevision(state, number - 1) ?? {};
+  if (Outcome !== "superseded" || Failure === undefined) return [];
+  return [`Revision ${number - 1} failed meanwhile. ${Failure.service}: ${Failure.reason}`];
 }
 
 function toFailure(error: unknown): CommandError {
@@ -73,6 +97,7 @@ function toRolloutsEnd(stack: string, error: CommandError | undefined): Rollouts
   if (error instanceof ConvergeError) {
     return { kind: "failed", key: error.failed.name.slice(stack.length + 1) };
   }
+  if (error instanceof SupersededError) return { kind: "changed", service: error.service };
   return { kind: error === undefined ? "complete" : "stopped" };
 }
 
@@ -112,6 +137,14 @@ async function reportFailure(
 ): Promise<CommandError> {
   const { api, stack, file, paths } = wait;
   const { service: name, taskId, cause, undo } = failure;
+  if (cause === "user") {
+    return new CommandError(
+      `Cannot deploy service ${name}: ${failure.reason}\n` +
+        "The other services have their new version. To deploy this one too, deploy again.\n" +
+        `To take them back, run: skein stack rollback ${stack}`,
+    );
+  }
+
   const own = seen?.failed.name === name ? seen.failed : undefined;
   const known = undo === undefined ? own?.output : undefined;
   const output = known ?? (taskId ? await waitForLastOutput(api, name, taskId) : []);

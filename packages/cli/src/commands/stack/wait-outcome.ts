@@ -81,6 +81,7 @@ function describeWait(
   const failure = findRevision(state, revision)?.Failure;
   if (failure?.wentForward) return "The site did worse. Waiting for the stack to go forward again";
   if (failure?.undo) return "The deployment failed. Waiting for its automatic rollback";
+  if (end.kind === "changed") return `${end.service} was changed by hand. The deployment goes on`;
   if (waitedMs < NOTICE_AFTER_MS) return undefined;
   return end.kind === "complete"
     ? "Waiting for the cluster to check the site"

@@ -6,7 +6,6 @@ import { superviseDeployments } from "../../leader/deployments/controller.ts";
 import { DeploymentWatcher, needsWatcher } from "../../leader/deployments/watcher.ts";
 import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
-import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { findDeploymentProblems } from "../status/deployment-problems.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
 import { program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
@@ -82,24 +81,6 @@ class Stack extends SmallStack {
   fail(services: Services, key = "web"): this {
     this.deploy(services);
     return this.crash(key).finish();
-  }
-  edit(key: string, fields: object): void {
-    const service = this.named(key);
-    const write = buildServiceUpdate(service, {
-      body: { ...serviceSpecToEngine(service.spec, false), ...fields },
-      version: service.version,
-      rollback: undefined,
-      defaultDirectory: "/",
-      names: createNameResolvers(this.view),
-    });
-    this.apply(write.ok ? write.value.command : expect.fail(write.error.message));
-    this.converge();
-  }
-  scale(key: string, Replicas: number): void {
-    this.edit(key, { Mode: { Replicated: { Replicas } } });
-  }
-  label(key: string): void {
-    this.edit(key, { Labels: { ...this.named(key).spec.labels, team: "a" } });
   }
   /** "web=v1 worker=v2" */
   get state(): string {
@@ -178,12 +159,13 @@ describe("a failed deployment", () => {
     expect([Labels?.["team"], Mode?.Replicated?.Replicas]).to.deep.equal(["a", 3]);
   });
 
-  it("leaves a service that was updated by hand during it", () => {
+  it("leaves a service whose new version was replaced by hand, and its update", () => {
     const stack = live();
     stack.deploy(app(2));
-    stack.label("web");
-    expect(stack.crash("worker").state).to.equal("web=v2 worker=v1");
+    stack.editProgram("web", { Args: ["run", "v3"] });
+    expect(stack.crash("worker").finish().state).to.equal("web=v3 worker=v1");
     expect(stack.undo("web")).to.include("by hand");
+    expect(stack.named("web").updateStatus?.state).to.equal("completed");
   });
 
   it("keeps a scale from while its change was held, and runs no migration", () => {

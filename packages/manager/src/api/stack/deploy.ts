@@ -10,15 +10,17 @@
  */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
-import { readComposeStack } from "@skein/common/compose/stack";
+import { type ComposeStack, readComposeStack } from "@skein/common/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { stackId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import {
   findLastFailure,
   findRollbackTarget,
   type Stack,
   validateStackName,
 } from "@skein/common/model/stack";
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { ok } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
@@ -30,6 +32,8 @@ import { listRollbackTriggers, planBaseline, planDeploymentChanges } from "./pla
 import { planStackPaths, type VolumeFill } from "./plan-paths.ts";
 import { resolveSecretLabels } from "./plan-secret-labels.ts";
 import { planStackServices } from "./plan-services.ts";
+import { checkNotOvertaken } from "./precedence.ts";
+import { describeJoin, findStackRollback } from "./repeats.ts";
 import type { StackChange, StackContext, StackRequest, StackStep } from "./types.ts";
 import { belongsToStack, findStack } from "./types.ts";
 
@@ -49,14 +53,8 @@ export function planStackDeployment(
   request: StackRequest,
   context: StackContext,
 ): Checked<StackDeployment> {
-  const what = `Cannot deploy stack ${request.name}`;
-  const invalid = validateStackName(request.name);
-  if (invalid !== undefined) return badRequest(`${what}: ${invalid}`);
-  const read = readComposeStack(request.compose);
-  if (!read.ok) {
-    const lines = read.error.map(({ path, reason }) => `\n  ${path}: ${reason}`);
-    return badRequest(`${what}: the file has invalid or unsupported settings:${lines.join("")}`);
-  }
+  const read = readStack(request);
+  if (!read.ok) return read;
   const stack = read.value;
   const networks = planStackNetworks(stack.networks, request, context);
   if (!networks.ok) return networks;
@@ -70,18 +68,9 @@ export function planStackDeployment(
   const paths = planStackPaths(request, context.view, services.value);
   if (!paths.ok) return paths;
   const unused = planUnusedNetworks(request, context, networks.value, services.value.unchanged);
-  const steps = [
-    ...networks.value.before.steps,
-    ...files.value.before.steps,
-    ...services.value.steps,
-    ...unused.steps,
-  ];
-  const changes = [
-    ...networks.value.before.changes,
-    ...files.value.before.changes,
-    ...services.value.changes,
-    ...unused.changes,
-  ];
+  const parts = [networks.value.before, files.value.before, services.value, unused];
+  const steps = parts.flatMap((part) => part.steps);
+  const changes = parts.flatMap((part) => part.changes);
   const { newPorts } = services.value;
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
   if (request.only !== undefined) warnings.push(...describeEarlierRollback(request, steps));
@@ -91,10 +80,12 @@ export function planStackDeployment(
       pinComposeImages(context.view, withoutSecrets(request.compose), pinned),
     ),
     files: files.value.rows,
+    ...(hasFeature(context.view.cluster, "siteEvidence") &&
+      omitUndefined({ started: request.started, rolledBackTo: request.revision?.number })),
   };
   const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };
   // A revision would claim that the kept services had gone back.
-  if (request.kept?.length && steps.length === 0)
+  if (request.isRepeated || (request.kept?.length && steps.length === 0))
     return ok({ ...found, command: undefined, changes });
 
   const triggers = listRollbackTriggers(context.view, request, stack.services);
@@ -103,16 +94,40 @@ export function planStackDeployment(
   const input = { request, context, steps, revision, supervision: { ...changed, ...baseline } };
   // Unused configs and secrets are removed only along with a real change. Otherwise the removal
   // would add a revision, which pushes an older revision out of the history.
-  if (buildCommand(input) === undefined) return ok({ ...found, command: undefined, changes });
+  if (buildCommand(input) === undefined) {
+    const all = [...warnings, ...describeRunningDeployment(request, context)];
+    return ok({ ...found, warnings: all, command: undefined, changes });
+  }
+
+  const order = checkNotOvertaken(request, context);
+  if (!order.ok) return order;
   const pruned = files.value.after;
   const command = buildCommand({ ...input, steps: [...steps, ...pruned.steps] });
   return ok({ ...found, command, changes: [...changes, ...pruned.changes] });
 }
 
+function readStack({ name, compose }: StackRequest): Checked<ComposeStack> {
+  const what = `Cannot deploy stack ${name}`;
+  const invalid = validateStackName(name);
+  if (invalid !== undefined) return badRequest(`${what}: ${invalid}`);
+
+  const read = readComposeStack(compose);
+  if (read.ok) return read;
+  const lines = read.error.map(({ path, reason }) => `\n  ${path}: ${reason}`);
+  return badRequest(`${what}: the file has invalid or unsupported settings:${lines.join("")}`);
+}
+
+function describeRunningDeployment(request: StackRequest, { view }: StackContext): string[] {
+  const { number, outcome } = findStack(view, request.name)?.revisions.at(-1) ?? {};
+  const isJoined = outcome === "deploying";
+  return isJoined ? [`revision ${number} is still being deployed, and this command joins it`] : [];
+}
+
 function describeEarlierRollback(
-  { name, revision, kept = [] }: StackRequest,
+  { name, revision, kept = [], isRepeated }: StackRequest,
   steps: readonly StackStep[],
 ): readonly string[] {
+  if (isRepeated) return [describeJoin(`stack ${name}`)];
   if (kept.length > 0) {
     return [
       `the new version of ${kept.join(", ")} stays, because the old one may no longer work. ` +
@@ -123,15 +138,15 @@ function describeEarlierRollback(
   return steps.length === 0 ? [back] : [];
 }
 
-/** Without `to`, a rollback after an automatic one takes back only the services that paused. */
-export function buildRollbackRequest(
-  { name, revisions }: Stack,
-  to?: string,
-): Checked<StackRequest> {
-  const revision =
-    to === undefined
-      ? findRollbackTarget(revisions)
-      : revisions.find(({ number }) => number === Number(to));
+/**
+ * Without `to`, a rollback after an automatic one takes back only the services that paused, and a
+ * rollback during a manual one changes nothing.
+ */
+export function buildRollbackRequest(stack: Stack, to?: string): Checked<StackRequest> {
+  const { name, revisions } = stack;
+  const isRepeated = to === undefined && findStackRollback(stack) === "running";
+  let revision = revisions.find(({ number }) => number === Number(to));
+  if (to === undefined) revision = isRepeated ? revisions.at(-1) : findRollbackTarget(revisions);
   if (revision === undefined) {
     const available = revisions.map(({ number }) => number).join(", ");
     const none = `there is no previous revision${revisions.length > 1 ? " that worked" : ""}`;
@@ -153,6 +168,7 @@ export function buildRollbackRequest(
     revision,
     note: `rolled back to ${revision.number}`,
     ...(only && kept && { only, kept }),
+    ...(isRepeated && { isRepeated, only: [] }),
   });
 }
 

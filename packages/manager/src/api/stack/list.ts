@@ -5,6 +5,7 @@ import { formatWallTime } from "@skein/common/api/time";
 import { isSupervised, mayRollBack, STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
 import { listServicesWithoutImage } from "../history/gone-sources.ts";
+import { formatTimestamp } from "./precedence.ts";
 import { belongsToStack } from "./types.ts";
 
 export function listStacks(view: ClusterView): readonly StackSummary[] {
@@ -44,10 +45,11 @@ export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
     ...(mayRollBack(stack) && { MayReturn: true }),
     ...(isSupervised(stack) && { Supervised: true }),
     Revisions: stack.revisions.map(
-      ({ number, at, note, compose, files, abandoned, outcome, failure, site }) => ({
+      ({ number, at, note, started, compose, files, abandoned, outcome, failure, site }) => ({
         Number: number,
         At: formatWallTime(at),
         Note: note,
+        ...(started && { Started: formatTimestamp(started) }),
         // Safe to parse: the stored text came from `JSON.stringify`.
         Compose: JSON.parse(compose) as unknown,
         Files: files.map(({ kind, key, name }) => ({ Kind: kind, Key: key, Name: name })),

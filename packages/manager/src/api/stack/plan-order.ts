@@ -1,7 +1,8 @@
 /**
  * Orders a deployment by `depends_on`. A service's change is held while a service that it needs
  * healthy or completed is changing too, or does not meet its condition. It is also held while it
- * would disturb a running job (running-jobs.ts).
+ * would disturb a running job (running-jobs.ts). A removed service stays for as long as its
+ * successor is held (handover.ts).
  *
  * Invariants:
  *   K4. Going back to a revision that was live holds no update, and runs no job that others need.
@@ -11,7 +12,7 @@ import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
-import { sharesPortOrVolume } from "../../leader/deployments/changes.ts";
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { buildHoldStep } from "../../leader/deployments/plan-rollback.ts";
 import {
   COMPLETED_CONDITION,
@@ -19,6 +20,7 @@ import {
   listUnmetDependencies,
   parseDependencies,
 } from "../../leader/orchestrator/dependencies.ts";
+import { takesPlaceOf } from "../../leader/orchestrator/handover.ts";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
 import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts";
 import { explainDependencyWait } from "../../leader/scheduler/dependencies.ts";
@@ -49,12 +51,21 @@ export class OrderPlanner {
   readonly #wanted: ReadonlyMap<string, WantedService>;
   readonly #specs: readonly ServiceSpec[];
   readonly #isRollback: boolean;
+  readonly #isRepeated: boolean;
   readonly #isSupported: boolean;
   readonly #only: StackRequest["only"];
   readonly #kept: readonly string[];
+  readonly #obsolete: readonly Service[];
 
-  constructor(view: ClusterView, request: StackRequest, wanted: readonly WantedService[]) {
+  constructor(
+    view: ClusterView,
+    request: StackRequest,
+    wanted: readonly WantedService[],
+    obsolete: readonly Service[],
+  ) {
     this.#view = view;
+    this.#obsolete = obsolete;
+    this.#isRepeated = request.isRepeated === true;
     this.#only = request.only;
     this.#kept = request.kept ?? [];
     this.#wanted = new Map(wanted.map((row) => [row.command.spec.name, row]));
@@ -67,18 +78,18 @@ export class OrderPlanner {
   planWrite(wanted: WantedService): readonly StackStep[] {
     const { found, command, trialMs } = wanted;
     const { spec } = command;
+    if (this.#isRepeated) return [];
+
     const isRetried = found !== undefined && findRetry(this.#view, found) !== undefined;
     const isLeftOut = this.#only?.includes(spec.name) === false;
     if (isLeftOut && (!isRetried || this.#kept.includes(spec.name))) return [];
 
     const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
-    if (found === undefined) return [write];
+    const dependsOn = this.#findHold(wanted);
+    if (found === undefined) return [{ ...write, ...omitUndefined({ dependsOn }) }];
+
     const trial = trialMs === undefined ? {} : { trialMs };
-    const mayWait = this.#isSupported && !this.#isRollback && isChanged(wanted);
-    const dependsOn = mayWait
-      ? (this.#findWait(spec) ?? this.#findJobWait(found, false))
-      : undefined;
     if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn, ...trial });
     const discard = found.held === undefined ? [] : [buildHoldStep(found)];
     if (this.#needsRerun(wanted)) return [...discard, { ...command, run: true }];
@@ -91,18 +102,37 @@ export class OrderPlanner {
     const waits = [...this.#wanted.values()]
       .filter((wanted) => this.#isSupported && isChanged(wanted))
       .flatMap(({ command }) => this.#findWait(command.spec)?.split(",") ?? []);
-    // A job often shares a volume with services that stay. Only a new one can be its successor.
-    const isReplaced = [...this.#wanted.values()]
-      .filter(({ found }) => service.job === undefined || found === undefined)
-      .some(({ command }) =>
-        sharesPortOrVolume({ ...service.spec, ports: service.ports }, command.spec),
-      );
+    const successors = [...this.#wanted.values()].filter((row) => this.#succeeds(row, service));
+    const isReplaced = successors.some((row) => this.#findHold(row) === undefined);
     const isWaiting =
       waits.length > 0 ||
+      successors.length > 0 ||
       (mayRollBack && this.#staysForRollback(service)) ||
       this.#findJobWait(service, true) !== undefined;
     if (!isWaiting || isReplaced) return [{ kind: "remove-service", serviceId: service.id }];
     return this.#hold(service, { dependsOn: [...new Set(waits)].sort().join(",") });
+  }
+
+  /** What the service's change is held for, or undefined if it is written at once. */
+  #findHold(wanted: WantedService): string | undefined {
+    const { found, command } = wanted;
+    if (!this.#isSupported || this.#isRollback || !isChanged(wanted)) return undefined;
+
+    // The tasks of any other new service wait in the scheduler.
+    const replaced = this.#obsolete.filter((old) => this.#succeeds(wanted, old));
+    const mayBeCreatedHeld = replaced.length > 0 && hasFeature(this.#view.cluster, "siteEvidence");
+    if (found === undefined && !mayBeCreatedHeld) return undefined;
+
+    const jobWaits = replaced.map((old) => this.#findJobWait(old, true));
+    return (
+      this.#findWait(command.spec) ??
+      (found && this.#findJobWait(found, false)) ??
+      jobWaits.find((wait) => wait !== undefined)
+    );
+  }
+
+  #succeeds({ found, command }: WantedService, old: Service): boolean {
+    return takesPlaceOf(this.#view, old, command.spec, found);
   }
 
   /** A new service may be this one under another name, and need its role or its resources. */
@@ -185,8 +215,10 @@ function goesBackToLiveRevision(view: ClusterView, { name, revision }: StackRequ
   return !(isLast && hasHeldChanges(view, name));
 }
 
+/** A service that was created held has its spec, but has yet to be released. */
 function isChanged({ found, command }: WantedService): boolean {
-  return !isDeepEqual(command.spec, found?.spec);
+  const isUnreleased = found?.held?.spec !== undefined && !found.held.isStarted;
+  return isUnreleased || !isDeepEqual(command.spec, found?.spec);
 }
 
 function formatConditions(spec: ServiceSpec): readonly string[] {

@@ -112,11 +112,18 @@ export function planDeploymentChanges(
     const fresh = { ...change, ...markFailing(view, found) };
     if (previous === undefined || isLastGood) return fresh;
 
-    const wasOnlyHeld = found?.held !== undefined && !previous.isInherited;
+    const wasOnlyHeld = found?.held && previous.before && !previous.isInherited;
     if (wasOnlyHeld || (found && isEditedByHand(found, previous, index))) return fresh;
     const before = found ? findSpecBefore(found, previous) : previous.before;
-    const { wasFailing } = previous;
-    return { ...change, index: previous.index, ...omitUndefined({ before, wasFailing }) };
+    const { wasFailing, isUntried } = previous;
+    // A service that is to be removed runs the earlier deployment's version until then.
+    const returns = action === "remove" ? previous.returns && triggers.length > 0 : change.returns;
+    return {
+      ...change,
+      returns,
+      index: previous.index,
+      ...omitUndefined({ before, wasFailing, isUntried }),
+    };
   });
   return { changes: planned };
 }

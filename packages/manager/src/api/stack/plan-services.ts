@@ -96,7 +96,7 @@ export function planStackServices(
       isOurs && !kept.has(service.spec.name) && request.only?.includes(service.spec.name) !== false
     );
   });
-  const order = new OrderPlanner(context.view, request, wanted);
+  const order = new OrderPlanner(context.view, request, wanted, obsolete);
   const writes = wanted.map((row) => ({ ...row, steps: order.planWrite(row) }));
   const mayRollBack = listRollbackTriggers(context.view, request, services).length > 0;
   const removals = obsolete.map((found) => ({

@@ -81,7 +81,8 @@ describe("a stack that is deployed again", () => {
     deploy({}, { network_mode: "host" });
     expect(JSON.parse(web().spec.engine).TaskTemplate.Networks).to.deep.equal([{ Target: "host" }]);
     const again = deploy({}, { network_mode: "host" });
-    expect([again.command, again.warnings]).to.deep.equal([undefined, []]);
+    expect(again.command).to.equal(undefined);
+    expect(again.warnings.join()).to.match(/^revision 1 is still being deployed[^;]*$/);
   });
 
   it("moves no existing service to its node's network, and says how to", () => {

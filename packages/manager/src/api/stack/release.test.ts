@@ -3,7 +3,7 @@ import { type NodeId, sessionId } from "@skein/common/ids";
 import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { ONE_OFF_KEEP_MS } from "../../leader/orchestrator/one-off.ts";
-import { adaptDirectUpdate, describeHeldChange } from "../held-changes.ts";
+import { describeHeldChange } from "../held-changes.ts";
 import { describeJob } from "../status/job-summary.ts";
 import {
   AFTER_MIGRATION,
@@ -216,13 +216,7 @@ describe("a rollback of a release", () => {
 
   it("of the job alone neither runs it nor releases the change", () => {
     const stack = failed();
-    const job = stack.named("migrate");
-    const { id: serviceId, version, spec } = job;
-    const command = { kind: "update-service", serviceId, version, spec, rollback: true } as const;
-    stack.apply(
-      adaptDirectUpdate(stack.view, job, { command, warnings: [], orderWarnings: [], newPorts: [] })
-        .command,
-    );
+    stack.edit("migrate", (spec) => spec, "previous");
     stack.wait();
     expect([stack.versions("migrate"), stack.versions("web")]).to.deep.equal(["", "v1"]);
   });

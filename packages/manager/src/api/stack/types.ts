@@ -4,7 +4,7 @@ import type { YamlTree } from "@skein/common/compose/tree";
 import type { SecretId } from "@skein/common/ids";
 import type { Secret } from "@skein/common/model/secret";
 import type { SiteEntry } from "@skein/common/model/site";
-import { STACK_LABEL, type Stack as StackRow } from "@skein/common/model/stack";
+import { STACK_LABEL, type Stack as StackRow, type Timestamp } from "@skein/common/model/stack";
 import type { SealedValue } from "@skein/common/model/trust";
 import type { Result } from "@skein/common/result";
 import type { CommandOf } from "../../store/command.ts";
@@ -44,6 +44,10 @@ export interface StackRequest {
   /** There, the services that the automatic rollback left on their new version on purpose. */
   readonly kept?: readonly string[];
   readonly note: string;
+  /** When the client's command started. */
+  readonly started?: Timestamp;
+  /** A rollback that repeats the one that still runs. */
+  readonly isRepeated?: boolean;
   /** The client would take the old version, once it runs again, for its own success. */
   readonly forbidsReturn?: boolean;
   /** The stack's ports and domains, as measured just before the deployment. */
@@ -73,6 +77,8 @@ export interface StackContext {
   readonly secrets: SecretCipher;
   readonly defaultDirectory: string | undefined;
   readonly userIn?: DefaultUserLookup | undefined;
+  /** The start of the stack's last request that changed nothing, and so left no revision. */
+  readonly unchangedSince?: (stack: string) => Timestamp | undefined;
 }
 
 export function findStack(view: ClusterView, name: string): StackRow | undefined {

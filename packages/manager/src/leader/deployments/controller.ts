@@ -12,6 +12,7 @@ import { judgeDeployment, type Verdict } from "./judge.ts";
 import { type DeploymentState, observeDeployment } from "./observe.ts";
 import { planForward } from "./plan-forward.ts";
 import { planRollback } from "./plan-rollback.ts";
+import { judgeSuperseded, observeSuperseded, planSupersededRollback } from "./superseded.ts";
 
 type End = CommandOf<"end-release">;
 
@@ -23,8 +24,18 @@ export function superviseDeployments(context: ControllerContext): ControllerDeci
     if (state === undefined) continue;
 
     const verdict = judgeDeployment(state);
-    if (verdict.kind === "wait") times.push(...verdict.until);
-    else commands.push(toKnownFields(context, planVerdict(context, state, verdict)));
+    if (verdict.kind !== "wait") {
+      commands.push(toKnownFields(context, planVerdict(context, state, verdict)));
+      continue;
+    }
+    times.push(...verdict.until);
+
+    const superseded = hasFeature(context.view.cluster, "siteEvidence") && observeSuperseded(state);
+    if (!superseded) continue;
+    const result = judgeSuperseded(superseded);
+    const end = { kind: "end-release", stackId: stack.id, version: stack.version } as const;
+    if ("until" in result) times.push(...result.until);
+    else commands.push({ ...end, ...planSupersededRollback(context, superseded, result) });
   }
 
   const again = Math.min(...times.filter((time) => time > context.now));

@@ -11,6 +11,7 @@
 import type { DeploymentFailure } from "@skein/common/model/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import { parseDependencies } from "../orchestrator/dependencies.ts";
+import { listPredecessors } from "../orchestrator/handover.ts";
 import { isTaskLive, isTaskWanted } from "../orchestrator/slot-state.ts";
 import { failsMostly, getFailureRate, NO_EVIDENCE } from "../orchestrator/trial-evidence.ts";
 import {
@@ -38,7 +39,13 @@ export type ServiceDecision =
   | { readonly kind: "discard" }
   | { readonly kind: "go-back" }
   /** The new version is the safer one. With `finishes`, its update goes on. */
-  | { readonly kind: "keep"; readonly reason: string; readonly finishes: boolean }
+  | {
+      readonly kind: "keep";
+      readonly reason: string;
+      readonly finishes: boolean;
+      /** Its held change is released in its turn, and not discarded. */
+      readonly keepsHeld?: true;
+    }
   /** It should go back, but only a user may decide that. */
   | ({ readonly kind: "blocked" } & Obstacle);
 
@@ -53,7 +60,7 @@ export interface RollbackDecision {
 export function getEvidenceWaitMs(state: DeploymentState, failure: DeploymentFailure): number {
   if (listUncheckedServices(state).length > 0) return VOLUME_CHECK_MS_MAX;
 
-  const hasChoice = listSoundServices(state, failure).some(({ service }) => !service.held);
+  const hasChoice = listSoundServices(state, failure).some(({ isHeld }) => !isHeld);
   const isOpen = hasChoice && !isSiteFailure(state, failure) && isSiteDown(state) === undefined;
   return isOpen ? SITE_CHECK_MS_MAX : 0;
 }
@@ -81,7 +88,7 @@ export function decideRollback(
 function isSiteFailure(state: DeploymentState, failure: DeploymentFailure): boolean {
   if (failure.cause === "site") return true;
   const row = state.services.find(({ change }) => change.name === failure.service);
-  return row !== undefined && answersSite(state, row) && row.service.held === undefined;
+  return row !== undefined && answersSite(state, row) && !row.isHeld;
 }
 
 /** Errors while a sound service still starts, or still has old tasks, are not the new version's. */
@@ -115,9 +122,10 @@ function explainKeptStack(state: DeploymentState, failure: DeploymentFailure): s
   );
   if (migration !== undefined) return `the job ${migration.change.name} had not ended yet`;
 
-  const staying = listSoundServices(state, failure).find(
-    (row) => explainUnproven(state, row) ?? findObstacle(state, row) ?? isEdited(state, row),
-  );
+  const staying =
+    listSoundServices(state, failure).find(
+      (row) => explainUnproven(state, row) ?? findObstacle(state, row),
+    ) ?? state.services.find((row) => !hasFailed(row, failure) && isReplacedByHand(state, row));
   return staying && `it was deployed with ${staying.change.name}, which stays`;
 }
 
@@ -142,8 +150,10 @@ function explainUnproven(state: DeploymentState, row: ServiceProgress): string |
   return failsMore ? "requests fail while its old version serves" : undefined;
 }
 
-function isEdited({ deployment }: DeploymentState, { service, change }: ServiceProgress): boolean {
-  return isEditedByHand(service, change, deployment.index);
+/** True if a user has given the service a version that is neither the old nor the new one. */
+function isReplacedByHand(state: DeploymentState, { service, change }: ServiceProgress): boolean {
+  const isEdited = isEditedByHand(service, change, state.deployment.index);
+  return isEdited && !isSameVersion(findSpecBefore(service, change), service.spec);
 }
 
 interface Facts extends Omit<RollbackDecision, "services"> {
@@ -158,21 +168,32 @@ function decideService(facts: Facts, row: ServiceProgress): ServiceDecision {
   const isSound = !hasFailed(row, failure);
   const needsFailed = dependsOnFailed(facts, row);
 
-  const isStillHeld = service.held !== undefined && !change.isInherited;
-  if (isStillHeld) {
-    const finishes = isSound && row.isAdvancing && !needsFailed && keptFor !== undefined;
-    return finishes ? { kind: "keep", reason: keptFor, finishes } : { kind: "discard" };
+  // The removal of the service that it replaces is discarded too.
+  const isCreatedHeld = row.isHeld && before === undefined && !service.held?.isStarted;
+  if (isCreatedHeld) return { kind: "go-back" };
+
+  const isSuccessor = row.isHeld && listPredecessors(state.view, service).length > 0;
+  const keepsHeld = isSound && row.isAdvancing && !needsFailed && !isSuccessor;
+  if (row.isHeld && !change.isInherited) {
+    const isKept = keepsHeld && keptFor !== undefined;
+    return isKept
+      ? { kind: "keep", reason: keptFor, finishes: true, keepsHeld }
+      : { kind: "discard" };
   }
 
-  const isEditedBack = isEdited(state, row) && isSameVersion(before, service.spec);
-  if (isEditedBack || isDeepEqual(before, service.spec)) return { kind: "discard" };
-  if (isEdited(state, row)) {
-    return { kind: "blocked", reason: "it was updated by hand during the deployment" };
+  if (isReplacedByHand(state, row)) {
+    return {
+      kind: "blocked",
+      reason: "it was updated by hand during the deployment",
+      isLeft: true,
+    };
   }
+  const isEditedBack = isEditedByHand(service, change, state.deployment.index);
+  if (isEditedBack || isDeepEqual(before, service.spec)) return { kind: "discard" };
 
   if (before !== undefined && isScaledToZero(before) && !isScaledToZero(service.spec)) {
     const reason = "its old version was scaled to 0";
-    return { kind: "keep", reason, finishes: isSound && !needsFailed };
+    return { kind: "keep", reason, finishes: isSound && !needsFailed && !hasSiteFailed };
   }
 
   const obstacle = runsOnce(service.spec) ? undefined : findObstacle(state, row);
@@ -182,14 +203,16 @@ function decideService(facts: Facts, row: ServiceProgress): ServiceDecision {
   if (isSound && !hasSiteFailed && !willNeverStart && reason !== undefined) {
     // A pause gives the traffic to the old tasks, so it needs some that work.
     const hasOldTasks = unproven === undefined && listOldTasks(state.view, row).length > 0;
-    return { kind: "keep", reason, finishes: !(needsFailed && hasOldTasks) };
+    const finishes = !(needsFailed && hasOldTasks);
+    return { kind: "keep", reason, finishes, ...(keepsHeld && { keepsHeld }) };
   }
 
   return obstacle ? { kind: "blocked", ...obstacle } : { kind: "go-back" };
 }
 
-function dependsOnFailed({ state, failure }: Facts, { service, change }: ServiceProgress): boolean {
-  const awaited = parseDependencies(service.held?.dependsOn).map(({ name }) => name);
+function dependsOnFailed({ state, failure }: Facts, progress: ServiceProgress): boolean {
+  const { service, change, isHeld } = progress;
+  const awaited = parseDependencies(isHeld ? service.held?.dependsOn : "").map(({ name }) => name);
   const needed = [...awaited, ...listDependencies(change.spec ?? service.spec)];
   return state.services.some((row) => hasFailed(row, failure) && needed.includes(row.change.name));
 }
@@ -210,7 +233,8 @@ function keepWhatMayBeNeeded(
     [...decisions].map(([row, decision]): [ServiceProgress, ServiceDecision] => {
       const { change, service, rollout } = row;
       const isAdded = change.before === undefined && !runsOnce(service.spec);
-      const works = change.name !== failure.service && rollout.cause !== "dependency";
+      const works =
+        change.name !== failure.service && rollout.cause !== "dependency" && !row.isHeld;
       const isNeeded = isAdded && works && decision.kind === "go-back";
       return [row, isNeeded ? stay : decision];
     }),

@@ -12,6 +12,8 @@
  *   L2. A service goes back in the entry that records the failure, and the stack goes forward at
  *       most once.
  *   L3. A failed deployment that was left in place succeeds if all its changes complete later.
+ *   L7. A deployment from which a user has withdrawn a service does not succeed. Its other services
+ *       are supervised to their end first.
  */
 import { hasFeature } from "@skein/common/model/features";
 import type { SiteResult } from "@skein/common/model/site";
@@ -20,7 +22,8 @@ import {
   type DeploymentFailure,
   findLastFailure,
 } from "@skein/common/model/stack";
-import { isSameVersion } from "./changes.ts";
+import { isTrialOpen } from "@skein/common/model/trial";
+import { isPublished, isSameVersion } from "./changes.ts";
 import { getEvidenceWaitMs } from "./decide-rollback.ts";
 import { describeServiceFailure, describeSiteFailure } from "./failures.ts";
 import { judgeSite } from "./judge-site.ts";
@@ -32,8 +35,13 @@ import {
 } from "./observe.ts";
 import { compareWithNewVersion, hasUndoneRepair, mayGoForward } from "./plan-forward.ts";
 
+export interface Wait {
+  readonly kind: "wait";
+  readonly until: readonly number[];
+}
+
 export type Verdict =
-  | { readonly kind: "wait"; readonly until: readonly number[] }
+  | Wait
   /** The deployment has failed, and what goes back depends on evidence that is not there yet. */
   | { readonly kind: "investigate"; readonly failure: DeploymentFailure }
   | { readonly kind: "roll-back"; readonly failure: DeploymentFailure }
@@ -62,13 +70,28 @@ function judgeRunning(state: DeploymentState): Verdict {
   }
 
   const verdict = judgeSite(state);
-  if (verdict.kind === "failed") {
+  if (verdict.kind === "failed" && !isSiteWithdrawn(state)) {
     const { failure, rollsBack } = describeSiteFailure(state, verdict.entry);
     return rollsBack ? judgeFailure(state, failure) : { kind: "end", failure, site: verdict.site };
   }
 
   if (verdict.kind === "open") return wait(state, verdict.until);
-  return listOpenServices(state).length > 0 ? wait(state) : { kind: "end", site: verdict.site };
+  if (listOpenServices(state).length > 0) return wait(state);
+
+  const [withdrawal] = state.withdrawals;
+  if (withdrawal === undefined) return { kind: "end", site: verdict.site };
+  const { change, reason } = withdrawal;
+  const failure = { service: change.name, reason, cause: "user" } as const;
+  return { kind: "end", failure, site: verdict.site };
+}
+
+/** The site's errors may then be the user's doing. */
+function isSiteWithdrawn({ withdrawals, deployment }: DeploymentState): boolean {
+  const { backends = [] } = deployment.baseline ?? {};
+  return withdrawals.some(
+    ({ change: { name, spec } }) =>
+      (spec && isPublished(spec)) || backends.some(({ service }) => service === name),
+  );
 }
 
 /** A rollback starts at once, unless a few seconds of evidence could change what goes back. */
@@ -99,7 +122,8 @@ function judgeRollback(state: DeploymentState, rollback: AutomaticRollback): Ver
   const canGoForward = !wentForward && mayGoForward(state, undo);
   if (verdict.kind === "passed") {
     if (canGoForward && hasUndoneRepair(state)) return { kind: "go-forward" };
-    return listOpenServices(state).length > 0 ? wait(state) : { kind: "end", site: verdict.site };
+    const isOpen = listOpenServices(state).length > 0 || state.services.some(isOnTrial);
+    return isOpen ? wait(state) : { kind: "end", site: verdict.site };
   }
 
   const newVersion = compareWithNewVersion(state, verdict.entry.recent);
@@ -113,6 +137,10 @@ function judgeRollback(state: DeploymentState, rollback: AutomaticRollback): Ver
     : { kind: "end", site: verdict.site };
 }
 
+function isOnTrial({ service, rollout }: ServiceProgress): boolean {
+  return isTrialOpen(service.trial) && rollout.state === "progressing";
+}
+
 /** L3. Its tasks say nothing about a deployment that failed by its site. */
 function judgeLeftInPlace(state: DeploymentState): Verdict {
   const { stack, deployment, services } = state;
@@ -120,6 +148,7 @@ function judgeLeftInPlace(state: DeploymentState): Verdict {
 
   const isProven =
     findLastFailure(stack.revisions)?.cause !== "site" &&
+    state.withdrawals.length === 0 &&
     services.length === deployment.changes.filter(({ spec }) => spec).length &&
     services.every(({ change, service }) => isSameVersion(change.spec, service.spec));
   return isProven ? { kind: "end" } : wait(state);
@@ -130,14 +159,14 @@ function listOpenServices({ services }: DeploymentState): readonly ServiceProgre
 }
 
 /** L1. A service that only pauses counts last, since another may still start a rollback. */
-function findFailedService(state: DeploymentState): ServiceProgress | undefined {
+export function findFailedService(state: DeploymentState): ServiceProgress | undefined {
   const open = listOpenServices(state);
   const failed = open.filter((row) => getFailureDeadline(state, row) <= state.now);
   const isUndecided = open.some((row) => row.rollsBack && row.rollout.state === "progressing");
   return failed.find(({ rollsBack }) => rollsBack) ?? (isUndecided ? undefined : failed[0]);
 }
 
-function wait(state: DeploymentState, times: readonly number[] = []): Verdict {
+export function wait(state: DeploymentState, times: readonly number[] = []): Wait {
   const deadlines = listOpenServices(state).map((row) => getFailureDeadline(state, row));
   const changes = state.services.flatMap((row) => listRolloutTimes(state.view, row));
   return { kind: "wait", until: [...times, ...deadlines, ...changes] };

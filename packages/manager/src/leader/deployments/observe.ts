@@ -1,6 +1,8 @@
 /** Reads from the rows how far each service of a stack's deployment has come. Decides nothing. */
 import type { SpecRollout } from "@skein/common/api/rollout";
+import { must } from "@skein/common/assert";
 import type { Service } from "@skein/common/model/service";
+import { isJob } from "@skein/common/model/service-mode";
 import type { Deployment, DeploymentChange, Stack } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
@@ -11,7 +13,7 @@ import { getRollout } from "../orchestrator/rollout.ts";
 import { getSlotsRollout } from "../orchestrator/rollout-spec.ts";
 import { isServingOrBusy } from "../orchestrator/slot-state.ts";
 import { isRollback } from "../orchestrator/update-config.ts";
-import { findChangedService } from "./changes.ts";
+import { findChangedService, isEditedByHand, isStoppedOnTrial } from "./changes.ts";
 
 /** Replaces DEPLOYMENT_BLOCKED_MS_MAX where only another file helps. */
 const MISCONFIGURED_MS_MAX = 10_000;
@@ -24,10 +26,20 @@ export interface ServiceProgress {
   readonly service: Service;
   readonly tasks: readonly Task[];
   readonly rollout: SpecRollout;
-  /** It is still on its way to the new version, which an automatic rollback has not given up. */
+  /** The change is held, so the service runs an earlier version. */
+  readonly isHeld: boolean;
+  /** It is still on its way to the new version, which neither a user nor a rollback gave up. */
   readonly isAdvancing: boolean;
   /** Its failure would start an automatic rollback. */
   readonly rollsBack: boolean;
+  /** Why an automatic rollback must leave it alone, and its update too. */
+  readonly staysBecause?: string;
+}
+
+/** A user has taken a service out of the deployment, which therefore cannot succeed. */
+export interface Withdrawal {
+  readonly change: DeploymentChange;
+  readonly reason: string;
 }
 
 export interface DeploymentState extends ObserverContext {
@@ -36,6 +48,7 @@ export interface DeploymentState extends ObserverContext {
   readonly services: readonly ServiceProgress[];
   /** The services that the file lacks. They are removed only once the deployment has succeeded. */
   readonly leaving: readonly ServiceProgress[];
+  readonly withdrawals: readonly Withdrawal[];
 }
 
 /** Undefined if nothing is left to decide about the stack's last deployment. */
@@ -47,39 +60,60 @@ export function observeDeployment(
   const isOver = revisions.at(-1)?.outcome === "returned" && deployment?.rollback === undefined;
   if (deployment === undefined || isOver) return undefined;
 
-  const all = deployment.changes.flatMap((change) => {
-    const service = findChangedService(view, stack, change);
-    return service ? readProgress({ view, now }, deployment, change, service) : [];
-  });
+  const all: ServiceProgress[] = [];
+  const withdrawals: Withdrawal[] = [];
+  for (const stored of deployment.changes) {
+    const service = findChangedService(view, stack, stored);
+    const isFinishing = deployment.rollback?.finishing.includes(stored.name);
+    // A service whose removal was discarded may still have a superseded version to finish.
+    const isSpared = isFinishing && service && stored.spec === undefined;
+    const change = isSpared ? { ...stored, spec: service.spec } : stored;
+    const isOpen = change.spec !== undefined && isFinishing !== false;
+    const reason = isOpen ? explainWithdrawal(deployment, change, service) : undefined;
+    if (reason !== undefined) withdrawals.push({ change, reason });
+
+    const isAdvancing = isOpen && reason === undefined;
+    if (service)
+      all.push(readProgress({ view, now }, deployment, { change, service, isAdvancing }));
+  }
+
   const services = all.filter(({ change }) => change.spec !== undefined);
   const leaving = all.filter(({ change }) => change.spec === undefined);
-  return { view, now, leaderSince, stack, deployment, services, leaving };
+  return { view, now, leaderSince, stack, deployment, services, leaving, withdrawals };
+}
+
+function explainWithdrawal(
+  { index }: Deployment,
+  change: DeploymentChange,
+  service: Service | undefined,
+): string | undefined {
+  const spec = must(change.spec, "the new spec");
+  if (service === undefined) {
+    return change.returns && !isJob(spec.mode) ? "it was removed by hand" : undefined;
+  }
+  if (service.held !== undefined || service.specIndex <= index) return undefined;
+
+  if (isRollback(service) && !service.updateStatus?.failedTask) return "it was rolled back by hand";
+  if (isEditedByHand(service, change, index)) return "its new version was replaced by hand";
+
+  return isStoppedOnTrial(service, change, service.spec) ? "it was scaled to 0 by hand" : undefined;
 }
 
 function readProgress(
   { view, now }: ObserverContext,
-  { index, rollback }: Deployment,
-  change: DeploymentChange,
-  service: Service,
+  { index }: Deployment,
+  row: Pick<ServiceProgress, "change" | "service" | "isAdvancing">,
 ): ServiceProgress {
-  const rollout = getRollout(view, service, now);
-  const isAdvancing =
-    change.spec !== undefined && (rollback?.finishing.includes(change.name) ?? true);
+  const { change, service, isAdvancing } = row;
+  const isHeld = service.held !== undefined;
+  const requested = getRollout(view, service, now);
+  const wasRolledBackEarlier = isRollback(service) && !isHeld && service.specIndex <= index;
+  const rollout =
+    isAdvancing && !wasRolledBackEarlier ? requested : (requested.current ?? requested);
+
   // A lost node says nothing about the new version.
-  const rollsBack = change.returns && rollout.cause !== "node-down";
-  const tasks = view.tasksOfService(service.id);
-  const progress = { change, service, tasks, rollout, isAdvancing, rollsBack };
-  const inForce = { ...progress, rollout: rollout.current ?? rollout };
-
-  if (!isAdvancing) return inForce;
-  if (!isRollback(service) || service.held !== undefined) return progress;
-
-  const wasRolledBackEarlier = service.specIndex <= index;
-  if (wasRolledBackEarlier) return inForce;
-  if (rollout.state === "failed") return progress;
-
-  const reason = "it was rolled back by hand";
-  return { ...progress, rollout: { ...rollout, state: "failed", reason }, rollsBack: false };
+  const rollsBack = change.returns && requested.cause !== "node-down";
+  return { ...row, tasks: view.tasksOfService(service.id), rollout, isHeld, rollsBack };
 }
 
 /** The store time from which the service fails its deployment, unless something changes. */

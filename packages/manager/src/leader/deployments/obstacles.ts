@@ -15,13 +15,16 @@ import { listEndedProtections } from "./protections.ts";
 export interface Obstacle {
   readonly reason: string;
   readonly hasWritten?: true;
+  /** Its version is someone else's, so its update is not paused either. */
+  readonly isLeft?: true;
 }
 
 /** A service that the deployment added is compared with the one that it replaced, if any. */
 export function findObstacle(state: DeploymentState, row: ServiceProgress): Obstacle | undefined {
   const { view, stack, deployment } = state;
   const { service, change } = row;
-  if (service.held !== undefined && !change.isInherited) return undefined;
+  if (row.staysBecause !== undefined) return { reason: row.staysBecause, isLeft: true };
+  if (row.isHeld && !change.isInherited) return undefined;
   if (!change.returns && service.updateStatus?.state === "paused") {
     return { reason: "its failure_action is pause" };
   }

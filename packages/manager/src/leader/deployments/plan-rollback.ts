@@ -10,6 +10,7 @@ import {
   type UndoRow,
 } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { TRIAL_MS_DEFAULT } from "../../limits.ts";
 import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
@@ -34,7 +35,7 @@ interface Undo extends Omit<UndoRow, "service"> {
   readonly steps: readonly DeploymentStep[];
 }
 
-interface PlanContext extends Pick<ControllerContext, "newId"> {
+export interface PlanContext extends Pick<ControllerContext, "newId"> {
   readonly state: DeploymentState;
   readonly failure: DeploymentFailure;
   readonly decision: RollbackDecision;
@@ -59,9 +60,7 @@ export function planRollback(
     return { steps, row: { service: change.name, ...row } };
   });
 
-  const finishing = [...decision.services].flatMap(([{ change, isAdvancing }, row]) =>
-    isAdvancing && row.kind === "keep" && row.finishes ? change.name : [],
-  );
+  const finishing = listFinishing(decision);
   const hasSiteFailed = deployment.rollback?.hasSiteFailed === true || decision.hasSiteFailed;
   return {
     failure: { ...failure, undo: plans.map(({ row }) => row) },
@@ -71,9 +70,22 @@ export function planRollback(
   };
 }
 
-function planChange(context: PlanContext, change: DeploymentChange): Undo {
+export function listFinishing({ services }: RollbackDecision): string[] {
+  return [...services].flatMap(([row, decided]) => (finishes(row, decided) ? row.change.name : []));
+}
+
+/** A service that was to be removed may still be on its way to a superseded version. */
+function finishes(
+  { isAdvancing, isHeld, change }: ServiceProgress,
+  decided: ServiceDecision,
+): boolean {
+  const isUpdating = isAdvancing || (isHeld && change.isInherited);
+  return decided.kind === "keep" && decided.finishes && isUpdating;
+}
+
+export function planChange(context: PlanContext, change: DeploymentChange): Undo {
   for (const [row, decided] of context.decision.services) {
-    if (row.change === change) return planService(context, row, decided);
+    if (row.change.name === change.name) return planService(context, row, decided);
   }
   return planRemoved(context, change);
 }
@@ -84,25 +96,23 @@ function planService(context: PlanContext, row: ServiceProgress, decided: Servic
     ...(hasServed(context.state, row) && ({ hasServed: true } as const)),
     ...(runsOnce(service.spec) && ({ isJob: true } as const)),
   };
-  const stop = [...discardHeld(service), ...planPause(service, context.failure)];
+  const stop = [...discardHeld(row), ...planPause(service, context.failure)];
 
   switch (decided.kind) {
     case "discard":
-      return { action: "returned", ...marks, steps: discardHeld(service) };
+      return { action: "returned", ...marks, steps: discardHeld(row) };
     case "go-back": {
       const { action, steps } = planGoingBack(context, row, marks.hasServed === true);
-      return { action, ...marks, steps: [...discardHeld(service), ...steps] };
+      return { action, ...marks, steps: [...discardHeld(row), ...steps] };
     }
-    case "keep":
-      return {
-        ...stay(decided.reason),
-        isKept: true,
-        ...marks,
-        steps: decided.finishes && row.isAdvancing ? [] : stop,
-      };
+    case "keep": {
+      const goOn = decided.keepsHeld ? [] : discardHeld(row);
+      const steps = finishes(row, decided) ? goOn : stop;
+      return { ...stay(decided.reason), isKept: true, ...marks, steps };
+    }
     case "blocked": {
       const written = decided.hasWritten && { hasWritten: decided.hasWritten };
-      return { ...stay(decided.reason), ...written, ...marks, steps: stop };
+      return { ...stay(decided.reason), ...written, ...marks, steps: decided.isLeft ? [] : stop };
     }
     default:
       return unreachable(decided);
@@ -127,7 +137,14 @@ function planGoingBack({ failure }: PlanContext, row: ServiceProgress, hasRun: b
   const failedTask = failure.service === change.name && failure.taskId;
   const undoes = failedTask ? { failedTask: taskId(failedTask), reason } : {};
   const step = buildUpdateStep(service, before);
-  return { action: "returned", steps: [service.job ? step : { ...step, undoes }] };
+  if (service.job !== undefined) return { action: "returned", steps: [step] };
+
+  // The update by hand that the old version gets may be what failed.
+  const trialMs = service.trial?.durationMs ?? TRIAL_MS_DEFAULT;
+  return {
+    action: "returned",
+    steps: [{ ...step, ...(change.isUntried ? { trialMs } : { undoes }) }],
+  };
 }
 
 /** For a service that no longer exists. */
@@ -136,9 +153,9 @@ function planRemoved({ state, decision, newId }: PlanContext, change: Deployment
   if (before === undefined) return { action: "removed", steps: [] };
   if (change.spec !== undefined) return stay("it was removed by hand during the deployment");
 
-  // A service that was added may be the same singleton under another name.
+  // A new singleton may be the same one under another name.
   const isSuccessor = (other: DeploymentChange): boolean =>
-    isReplacedBy(change, other) || (other.before === undefined && isSingleton(before.task));
+    isReplacedBy(change, other) || (isSingleton(before.task) && becomesSingleton(other));
   for (const [row, { kind }] of decision.services) {
     if (!isStaying(kind) || !isSuccessor(row.change)) continue;
     const kept = kind === "keep" && ({ isKept: true } as const);
@@ -148,6 +165,10 @@ function planRemoved({ state, decision, newId }: PlanContext, change: Deployment
   const obstacle = explainUnsafeSpec(state.view, state.stack, undefined, before);
   if (obstacle !== undefined) return stay(`it was removed, and ${obstacle}`);
   return { action: "returned", steps: [buildCreateStep(newId(), before)] };
+}
+
+function becomesSingleton({ spec, before }: DeploymentChange): boolean {
+  return spec !== undefined && isSingleton(spec.task) && !(before && isSingleton(before.task));
 }
 
 /** Only the ingress counts requests. A backend had some if the site answered, or if it could. */
@@ -164,8 +185,12 @@ function hasServed(state: DeploymentState, row: ServiceProgress): boolean {
     return ports.length > 0 && served.length > 0 && requests > (listens ? 0 : failures);
   }
 
-  const { new: beside, alone } = service.trial?.evidence ?? NO_EVIDENCE;
-  return service.trial === undefined ? served.length > 0 : addTallies(beside, alone).requests > 0;
+  // A trial counts only since the last restart. While the change is held, it is the old version's.
+  const { trial, taskIndex } = service;
+  const isCounted = trial && served.every((task) => task.taskIndex === taskIndex);
+  const { new: beside, alone } = trial?.evidence ?? NO_EVIDENCE;
+  if (!isCounted) return served.length > 0;
+  return taskIndex >= row.change.index && addTallies(beside, alone).requests > 0;
 }
 
 function stay(reason: string): Undo {
@@ -182,8 +207,8 @@ function planPause(
   return [{ kind: "set-update-status", serviceId: id, specIndex, status, rollback: false }];
 }
 
-function discardHeld(service: Service): readonly DeploymentStep[] {
-  return service.held ? [buildHoldStep(service)] : [];
+function discardHeld({ service, isHeld }: ServiceProgress): readonly DeploymentStep[] {
+  return isHeld ? [buildHoldStep(service)] : [];
 }
 
 export function buildHoldStep({ id, version }: Service): CommandOf<"hold-service"> {

@@ -28,6 +28,7 @@ import {
   type ProbeOrder,
   selectEntryCounts,
 } from "./site-entries.ts";
+import { observeSuperseded } from "./superseded.ts";
 import {
   getVersionStamp,
   isStackSettled,
@@ -90,7 +91,7 @@ export class SiteWatcher {
     this.#stamp = stamp;
     if (state.services.some((row) => isBooting(state, row))) this.#booting = { bootingAt: now };
 
-    const urgency = getUrgency(state);
+    const urgency = getUrgency(observeSuperseded(state) ?? state);
     const isNowDue = urgency === "due" && this.#urgency !== "due";
     this.#urgency = urgency;
 

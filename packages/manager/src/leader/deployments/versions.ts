@@ -44,7 +44,7 @@ function isRunning(view: ClusterView, task: Task): boolean {
 /** True if the deployment has given the service other tasks, and none of the old ones answers. */
 export function runsOnlyNewVersion(view: ClusterView, row: ServiceProgress): boolean {
   const { service, change } = row;
-  if (service.taskIndex < change.index) return service.held === undefined;
+  if (service.taskIndex < change.index) return !row.isHeld;
   return !listOldTasks(view, row).some((task) => hasTraffic(service, task));
 }
 
@@ -55,8 +55,9 @@ function isLingering(view: ClusterView, { service }: ServiceProgress, task: Task
 }
 
 /** Changes whenever earlier requests stop being evidence about the present. */
-export function getVersionStamp({ view, deployment, services }: DeploymentState): number {
-  const versions = services.map((row) => {
+export function getVersionStamp({ view, deployment, services, leaving }: DeploymentState): number {
+  const serving = [...services, ...leaving].filter(({ service }) => service.job === undefined);
+  const versions = serving.map((row) => {
     const answering = row.tasks.filter(
       (task) =>
         isLingering(view, row, task) || (isTaskWanted(task) && hasTraffic(row.service, task)),

@@ -37,6 +37,7 @@ import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
 import { listAcmeHosts, readAccountThumbprint } from "../../acme/records.ts";
+import { awaitsPorts } from "../../store/ports.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isOnTrial } from "../orchestrator/trial.ts";
@@ -70,7 +71,7 @@ export function listRoutes(view: ClusterView): readonly ServiceRoute[] {
 
 /** Returns undefined if the service is removed, or has neither published ports nor DNS names. */
 function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefined {
-  if (service.removed === true) return undefined;
+  if (service.removed === true || awaitsPorts(service)) return undefined;
   const ports = toRoutePorts(listIngressPorts(service));
   const names = buildDnsNames(view, service);
   const hasPorts = hasPublishedPorts(ports) || service.spec.domain !== undefined;

@@ -10,12 +10,15 @@
  *   D2. A dependency that is rolled back while a change waits for it does not release the change.
  */
 
+import { must } from "@skein/common/assert";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { mayRollBack, STACK_LABEL } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
+import type { StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { listPredecessors } from "./handover.ts";
 import { findNextNodeDeadline } from "./job-policy.ts";
 import { summarizeJobRun } from "./job-run.ts";
 import { getSlotsRollout } from "./rollout-spec.ts";
@@ -52,18 +55,39 @@ export function listReleaseConditions({ labels }: ServiceSpec): readonly Depende
 }
 
 export function releaseHeldChanges({ view, now }: ControllerContext): ControllerDecision {
-  const commands: Command[] = [];
+  const waiting = view.services
+    .list()
+    .filter(({ held, removed }) => held && held.rejection === undefined && removed !== true);
+  const predecessors = new Map(waiting.map((row) => [row, listPredecessors(view, row)]));
+  const succeeded = new Set([...predecessors.values()].flat());
+
+  const released = new Set<Service>();
   let awaited: readonly Task[] = [];
-  for (const service of view.services.list()) {
-    const { id: serviceId, held, removed } = service;
-    if (held === undefined || held.rejection !== undefined || removed === true) continue;
-    if (held.spec === undefined && isKeptForRollback(view, service)) continue;
-    if (listUnmetDependencies(view, held).length > 0) continue;
-    const tasks = listBlockingJobTasks(view, service, { isRemoval: held.spec === undefined, now });
-    if (tasks.length > 0) awaited = awaited.concat(tasks);
-    else commands.push({ kind: "release-service", serviceId, index: held.index });
+  for (const [service, leaving] of predecessors) {
+    const held = must(service.held, "a held change");
+    const isKept = held.spec === undefined && isKeptForRollback(view, service);
+    if (isKept || succeeded.has(service) || listUnmetDependencies(view, held).length > 0) continue;
+
+    const tasks = listAwaitedJobTasks(view, service, now);
+    awaited = awaited.concat(tasks);
+    if (tasks.length === 0) for (const row of [...leaving, service]) released.add(row);
   }
+
+  const commands = [...released].map(({ id: serviceId, held }): Command => {
+    return { kind: "release-service", serviceId, index: must(held, "a held change").index };
+  });
   return { commands, ...findNextNodeDeadline(view, awaited) };
+}
+
+/** The running jobs that a held change waits for, also on behalf of the services it replaces. */
+export function listAwaitedJobTasks(
+  view: ClusterView,
+  service: Service,
+  now: StoreTime,
+): readonly Task[] {
+  return [service, ...listPredecessors(view, service)].flatMap((row) =>
+    listBlockingJobTasks(view, row, { isRemoval: row.held?.spec === undefined, now }),
+  );
 }
 
 /** The old version may need a service that the file lacks, for as long as it can come back. */

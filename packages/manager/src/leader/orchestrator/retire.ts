@@ -10,6 +10,7 @@
  */
 import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
@@ -19,6 +20,7 @@ import { buildShutdownItems, type SetDesiredStateItem } from "./fill-item.ts";
 import {
   canReplacePredecessor,
   earlierDeadline,
+  isServingOrBusy,
   isTaskWanted,
   listSlotStates,
 } from "./slot-state.ts";
@@ -48,15 +50,23 @@ function decideService({ view, now }: ControllerContext, service: Service): Cont
       const serves = other.status.state === "running";
       const startsFirst = isStartFirst(service, other, task);
       if (serves && startsFirst && !canReplacePredecessor(view, task)) continue;
-      if (serves && startsFirst && isOnTrial(service, task) && !isOnDrained(view, other)) continue;
-      if (serves && hasTraffic(view, service, other)) continue;
-      const until = serves ? staysUntil(view, service, { slot, task, other }) : undefined;
+      // The task of a trial that this one has replaced is no version to compare with or return to.
+      const isBetween = isOnTrial(service, task) && others().some((row) => isOlder(row, other));
+      const stays = serves && !(startsFirst && isBetween);
+      const isCompared = startsFirst && isTrialOpen(service.trial) && !isOnDrained(view, other);
+      if (stays && isCompared) continue;
+      if (stays && hasTraffic(view, service, other)) continue;
+      const until = stays ? staysUntil(view, service, { slot, task, other }) : undefined;
       if (until !== undefined && until > now) again = earlierDeadline(again, until);
       else items.push(...buildShutdownItems(other, stopReason(service, other, task)));
     }
   }
   const commands = batchCommands(items, (batch) => ({ kind: "set-desired", items: batch }));
   return again === undefined ? { commands } : { commands, again };
+}
+
+function isOlder(task: Task, than: Task): boolean {
+  return task.taskIndex < than.taskIndex && isTaskWanted(task) && isServingOrBusy(task);
 }
 
 const MOVED_ON = "slot has a newer task";

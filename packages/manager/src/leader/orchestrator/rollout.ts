@@ -14,9 +14,12 @@ import { taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDependencyWait } from "../scheduler/dependencies.ts";
-import { listUnmetDependencies, type UnmetDependency } from "./dependencies.ts";
+import {
+  listAwaitedJobTasks,
+  listUnmetDependencies,
+  type UnmetDependency,
+} from "./dependencies.ts";
 import { describeFailedUpdate, getSlotsRollout } from "./rollout-spec.ts";
-import { listBlockingJobTasks } from "./running-jobs.ts";
 import { describeTrial } from "./trial.ts";
 import { describeFailedTask } from "./update-phase.ts";
 
@@ -31,9 +34,14 @@ export function getRollout(view: ClusterView, service: Service, now: StoreTime):
   return decideRollout({ view, now, visited: new Set() }, service);
 }
 
-function decideRollout(context: Context, service: Service): Rollout {
+/** The rollout as it would be without the service's held change. */
+export function getRolloutInForce(view: ClusterView, service: Service, now: StoreTime): Rollout {
+  return decideRollout({ view, now, visited: new Set() }, service, true);
+}
+
+function decideRollout(context: Context, service: Service, ignoresHeld = false): Rollout {
   context.visited.add(service);
-  const { held } = service;
+  const held = ignoresHeld ? undefined : service.held;
   const trial = describeTrial(context.view, service, context.now);
   const current = { ...decideCurrent(context, service), ...(trial && { trial }) };
   const request =
@@ -68,8 +76,7 @@ function checkHeld(context: Context, service: Service, held: HeldChange): Outcom
     return { state: "failed", cause: "change-rejected", reason: rejection };
   const { view, now } = context;
   const unmet = listUnmetDependencies(view, held);
-  const isRemoval = held.spec === undefined;
-  const [job] = unmet.length > 0 ? [] : listBlockingJobTasks(view, service, { isRemoval, now });
+  const [job] = unmet.length > 0 ? [] : listAwaitedJobTasks(view, service, now);
   if (job !== undefined) {
     const reason = `waiting for ${taskName(job)} to end`;
     return { state: "progressing", cause: "running-job", reason, taskId: job.id };

@@ -41,6 +41,8 @@ export class SmallCluster {
   wallAhead = 5_000_000;
   changes: RowChange[] = [];
   coldStart: ColdStart | undefined;
+  /** Those of the nodes that join. */
+  capabilities = ["mounts"];
 
   constructor(taskHistoryLimit = 5, commandVersion = COMMAND_VERSION, taskPool = "10.64.0.0/16") {
     this.#version = commandVersion;
@@ -118,7 +120,7 @@ export class SmallCluster {
       role: spec.role ?? "worker",
       name,
       availability: spec.availability ?? "active",
-      description: description(name, cpus),
+      description: { ...description(name, cpus), namespaces: this.capabilities },
       session: sessionId(`${name}-${session}`),
     });
     if (labels !== undefined) this.setNode(name, { labels });

@@ -37,6 +37,7 @@ import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
+import { isPreviousUnproven } from "../deployments/changes.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
 import { selectReplaceable } from "./replaceable.ts";
@@ -91,7 +92,7 @@ function proceed(
   const isTolerated =
     failureAction === "continue" || failed.length * 1000 <= maxFailureRatioMilli * slots.length;
   if (task !== undefined && !isTolerated) {
-    return { commands: [stopUpdate(service, task, explainUpdateFailure(task))] };
+    return { commands: [stopUpdate(context, service, task, explainUpdateFailure(task))] };
   }
 
   if (isTrialOpen(service.trial) && !isAwaitingCutover(service)) {
@@ -109,7 +110,12 @@ function superviseTrial(
   slots: readonly SlotProgress[],
 ): ControllerDecision {
   const step = decideTrial(context, service, trial, slots);
-  if (step.kind === "start") return replaceStale(context, service, slots, 1);
+  if (step.kind === "start") {
+    // The slot of a trial that this one has replaced goes first.
+    const getVersion = ({ state }: SlotProgress): number => state.task?.taskIndex ?? 0;
+    const ordered = slots.toSorted((a, b) => getVersion(b) - getVersion(a));
+    return replaceStale(context, service, ordered, 1);
+  }
 
   if (step.kind === "wait") {
     const again = earlierDeadline(step.until, replaceStale(context, service, slots, 0).again);
@@ -118,7 +124,7 @@ function superviseTrial(
 
   if (step.kind === "fail" && getUpdateConfig(service).failureAction !== "continue") {
     const reason = `in its trial, ${describeEvidence(trial.evidence)}`;
-    return { commands: [stopUpdate(service, step.task, { reason, cause: "requests" })] };
+    return { commands: [stopUpdate(context, service, step.task, { reason, cause: "requests" })] };
   }
 
   const ended = { since: trial.since, ended: true } as const;
@@ -181,7 +187,7 @@ function replaceStale(
   again = earlierDeadline(again, stuck?.again);
   if (stuck !== undefined && stuck.again === undefined && states.length === 0 && busy === 0) {
     const reason = stuck.reason.slice(0, SHORT_TEXT_MAX);
-    return { commands: [stopUpdate(service, stuck.task, { reason, cause: "successor" })] };
+    return { commands: [stopUpdate(context, service, stuck.task, { reason, cause: "successor" })] };
   }
 
   const commands = replaceSlots(context, service, states);
@@ -231,6 +237,7 @@ function cutOver(service: Service, slots: readonly SlotProgress[]): Command {
 
 /** Takes the failure action (O10). With `continue` nothing is left to do, so the update pauses. */
 function stopUpdate(
+  { view }: ControllerContext,
   service: Service,
   task: Task,
   why: Pick<UpdateStatus, "reason" | "cause">,
@@ -242,7 +249,7 @@ function stopUpdate(
     const message = `rollback paused ${because}`;
     return setStatus(service, { ...status, state: "rollback_paused", message });
   }
-  if (action === "rollback" && service.previousSpec !== undefined) {
+  if (action === "rollback" && service.previousSpec && !isPreviousUnproven(view, service)) {
     const message = `update rolled back ${because}`;
     return setStatus(service, { ...status, state: "rollback_started", message }, true);
   }

@@ -19,7 +19,8 @@ export function explainDependencyWait(
   service: Service | undefined,
 ): string | undefined {
   const label = service?.spec.labels["skein.depends_on"];
-  if (service === undefined || label === undefined || hasStarted(view, service)) return undefined;
+  const mayWait = service !== undefined && (label ?? service.held) !== undefined;
+  if (!mayWait || hasStarted(view, service)) return undefined;
   if (service.held !== undefined) return "waiting for the service's held update";
   const reasons = parseDependencies(label)
     .filter((dependency) => !isEnoughForSchedule(view, service, dependency))

@@ -24,6 +24,7 @@ import { batchCommands } from "../../store/in-batches.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { explainHandoverWait } from "../orchestrator/handover.ts";
 import { VolumePlacer } from "../volumes/placement.ts";
 import { explainSetHold } from "../volumes/sets/holds.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
@@ -58,7 +59,8 @@ export function scheduleTasks(context: ControllerContext): ControllerDecision {
       const reason =
         explainRehearsalWait(context.view, group.first) ??
         explainDependencyWait(context.view, context.view.services.get(group.first.serviceId)) ??
-        explainSingletonWait(context.view, group.first);
+        explainSingletonWait(context.view, group.first) ??
+        explainHandoverWait(context.view, group.first);
       if (reason !== undefined) {
         waiting.push(...explained(group.tasks, reason));
         continue;

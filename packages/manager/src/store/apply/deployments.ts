@@ -36,6 +36,16 @@ export const applyEndRelease: CommandHandler<"end-release"> = (draft, command) =
   }
 
   const { release, ...ended } = found;
+  if (command.superseded) {
+    const { superseded, failure } = command;
+    const revisions = found.revisions.map((row) =>
+      failure && row.number === last.number - 1 ? { ...row, failure } : row,
+    );
+    const { reportedAfter: _after, ...running } = release;
+    draft.stacks.put({ ...found, revisions, release: { ...running, superseded } });
+    return draft.accept(command.stackId);
+  }
+
   const number = release.rollback?.revision ?? last.number;
   const revisions = found.revisions.map((row) =>
     row.number === number ? recordOutcome(row, release, command) : row,
@@ -92,7 +102,7 @@ function buildNextRevision(
   const isRecorded = revisions.at(-1)?.number !== number;
   if (!target || isRecorded || undo.every(({ action }) => action === "stayed")) return undefined;
 
-  const { site: _site, ...copy } = target;
+  const { site: _site, rolledBackTo: _manual, ...copy } = target;
   return { ...copy, note: `returned to ${target.number}`, outcome: "returned" };
 }
 

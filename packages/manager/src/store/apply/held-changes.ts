@@ -11,6 +11,7 @@ import { checkImageExists } from "../image-uses.ts";
 import { SERVICE_HISTORY_MAX } from "../limits.ts";
 import { changeServiceSpec } from "../service-writes.ts";
 import { applyRemoveService } from "./services.ts";
+import { recordRelease } from "./stacks.ts";
 
 /** Sets or replaces the held change. A command without one discards it. */
 export const applyHoldService: CommandHandler<"hold-service"> = (draft, command) => {
@@ -47,8 +48,7 @@ export const applyReleaseService: CommandHandler<"release-service"> = (draft, co
     trialMs,
     historyMax: SERVICE_HISTORY_MAX,
   });
-  if (!written.ok) {
-    draft.services.put({ ...service, held: { ...held, rejection: written.error.message } });
-  }
+  if (written.ok) recordRelease(draft, service);
+  else draft.services.put({ ...service, held: { ...held, rejection: written.error.message } });
   return draft.accept(serviceId);
 };

@@ -22,10 +22,11 @@ import {
 import { checkImageExists } from "../image-uses.ts";
 import { withIngressAddress } from "../ingress-address.ts";
 import { recordJobSuccess } from "../job-success.ts";
-import { assignPorts } from "../ports.ts";
+import { assignPorts, checkAwaitedPorts } from "../ports.ts";
 import { assignVips, changeServiceSpec, rollBackService } from "../service-writes.ts";
 import { advanceDesiredState, deleteTask, reassignAddress } from "../task-writes.ts";
 import { trafficAfterCutover } from "../traffic.ts";
+import { joinDeployment } from "./stacks.ts";
 
 /** Creates a service and assigns its published ports. The orchestrator creates its tasks. */
 export const applyCreateService: CommandHandler<"create-service"> = (draft, command) => {
@@ -38,7 +39,8 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
   if (!bundle.ok) return bundle;
   const image = checkImageExists(view, spec);
   if (!image.ok) return image;
-  const ports = assignPorts(view, spec);
+  const { dependsOn } = command;
+  const ports = dependsOn === undefined ? assignPorts(view, spec) : checkAwaitedPorts(view, spec);
   if (!ports.ok) return ports;
   const vips = assignVips(draft, spec);
   if (!vips.ok) return vips;
@@ -50,6 +52,9 @@ export const applyCreateService: CommandHandler<"create-service"> = (draft, comm
     spec,
     ports: ports.value,
     ...firstRun(command, ctx),
+    ...(dependsOn !== undefined && {
+      held: { index: ctx.index, spec, dependsOn, isStarted: false },
+    }),
     ...vips.value,
     ...(hasFeature(view.cluster, "dockerDefaults") && { dockerDefaults: true }),
     ...(hasFeature(view.cluster, "composeDefaults") &&
@@ -80,7 +85,10 @@ export const applyUpdateService: CommandHandler<"update-service"> = (draft, comm
   const written = command.rollback
     ? rollBackTo(draft, service, command)
     : replaceSpec(draft, service, command);
-  return written.ok ? draft.accept(service.id) : written;
+  if (!written.ok) return written;
+
+  if (command.joins) joinDeployment(draft, service, command);
+  return draft.accept(service.id);
 };
 
 type Update = CommandOf<"update-service">;

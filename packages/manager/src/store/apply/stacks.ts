@@ -1,12 +1,16 @@
 /** Writes a stack's row, which holds its revisions. sequence.ts runs the command's steps. */
 
 import { FEATURES } from "@skein/common/model/features";
+import type { Service, ServiceSpec } from "@skein/common/model/service";
 import {
+  type DeploymentChange,
   findRollbackTarget,
   mayRollBack,
+  STACK_LABEL,
   type Stack,
   type StackRevision,
 } from "@skein/common/model/stack";
+import { omitUndefined } from "@skein/common/omit-undefined";
 import { listBundleUsers } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
 import { listWrittenSpecs } from "../command-version.ts";
@@ -63,13 +67,51 @@ function startDeployment(
     const before = isInherited ? given.before : view.serviceByName(name)?.spec;
     const spec = given.spec ?? written.get(name);
     const specs = { ...(spec && { spec }), ...(before && { before }) };
-    const failing = given.wasFailing && { wasFailing: given.wasFailing };
-    return { name, returns, index: index ?? ctx.index, isInherited, ...specs, ...failing };
+    const marks = omitUndefined({ wasFailing: given.wasFailing, isUntried: given.isUntried });
+    return { name, returns, index: index ?? ctx.index, isInherited, ...specs, ...marks };
   });
   if (changes === undefined) return {};
 
   const watched = command.baseline && { baseline: command.baseline };
   return { release: { index: ctx.index, startedAt: ctx.time, changes, ...watched } };
+}
+
+/** Amends the change that an update by hand joins. A no-op if that change is over. */
+export function joinDeployment(
+  draft: StoreDraft,
+  service: Service,
+  { spec, joins }: CommandOf<"update-service">,
+): void {
+  amendChange(draft, spec, (change) => {
+    if (change.index !== joins?.index) return undefined;
+    // A held change replaces the update, as it replaces any other version.
+    return { ...change, ...joins, ...(!service.held && { spec }), isJoined: true };
+  });
+}
+
+/** What a user made of a service while its change was held is the version to go back to. */
+export function recordRelease(draft: StoreDraft, service: Service): void {
+  const { index, commandVersion } = draft.ctx;
+  if (commandVersion < FEATURES.siteEvidence) return;
+  amendChange(draft, service.spec, (change) => {
+    const wasWritten = change.before && !change.isInherited && service.specIndex > change.index;
+    return wasWritten ? { ...change, index, before: service.spec } : undefined;
+  });
+}
+
+function amendChange(
+  draft: StoreDraft,
+  { name, labels }: ServiceSpec,
+  amend: (change: DeploymentChange) => DeploymentChange | undefined,
+): void {
+  const stack = draft.view.stacks.list().find((row) => row.name === labels[STACK_LABEL]);
+  const change = stack?.release?.changes.find((row) => row.name === name);
+  const amended = change && amend(change);
+  if (!stack?.release || amended === undefined) return;
+
+  const { reportedAfter: _after, ...release } = stack.release;
+  const changes = release.changes.map((row) => (row === change ? amended : row));
+  draft.stacks.put({ ...stack, release: { ...release, changes } });
 }
 
 /** Reports are frequent, and change nothing that a deployment or a verdict rests on. */

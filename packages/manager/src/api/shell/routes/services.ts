@@ -8,10 +8,10 @@ import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/fi
 import type { Reply } from "@skein/common/system/http/reply";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { CommandResult } from "../../../store/command.ts";
+import { isSpecVersionCurrent } from "../../../store/compare.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
-import { adaptDirectUpdate } from "../../held-changes.ts";
 import { resolveService } from "../../resolve.ts";
 import { findPlatformError } from "../../service-platforms.ts";
 import { listRemovalWarnings, listServiceWarnings } from "../../service-warnings.ts";
@@ -24,6 +24,8 @@ import {
   SERVICE_FILTERS,
   type ServiceWrite,
 } from "../../services.ts";
+import { adaptDirectUpdate } from "../../stack/direct-updates.ts";
+import { describeJoin, findServiceRollback, refuseUndo } from "../../stack/repeats.ts";
 import { readImageVolumeWarnings } from "../../volumes/shell/image-warnings.ts";
 import type { ApiBackend } from "../backend.ts";
 import { idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
@@ -93,9 +95,23 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
       names: createNameResolvers(backend.view, service.spec.task.process.image),
     }),
   );
+  // A request with an old version is a conflict, or the retry of the first rollback.
+  const { rollback, to } = update.command;
+  const isBare = rollback && to === undefined && isSpecVersionCurrent(version, service);
+  const earlier = isBare ? findServiceRollback(backend.view, service) : undefined;
+  const object = `service ${service.spec.name}`;
+  const isWary = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
+  if (earlier === "running") return updatedReply({ warnings: [describeJoin(object)], skipped: [] });
+  if (earlier === "finished" && isWary) orThrow(refuseUndo(object));
+
   if (!update.command.rollback) orThrow(validatePortsStayPrivate(service, update.command.spec));
   countUnknown(backend, update.warnings);
-  const write = adaptDirectUpdate(backend.view, service, update);
+  const write = adaptDirectUpdate(
+    backend.view,
+    service,
+    update,
+    getServiceDefaults(backend.config),
+  );
   const verb = update.command.rollback ? "roll back" : "update";
   return writeService(backend, request, write, { verb, noun: "update", reply: updatedReply });
 });

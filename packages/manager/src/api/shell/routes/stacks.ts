@@ -5,6 +5,7 @@ import { parseBoolParameter } from "@skein/common/api/query";
 import type { DeployedStack } from "@skein/common/api/skein-responses";
 import { isMap, type YamlTree } from "@skein/common/compose/tree";
 import { requestId } from "@skein/common/ids";
+import type { Timestamp } from "@skein/common/model/stack";
 import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
@@ -12,6 +13,7 @@ import { versionToPropose } from "../../../replication/encode-command.ts";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
 import { unsupportedCommandVersion } from "../../../store/errors.ts";
+import type { ClusterView } from "../../../store/view.ts";
 import { listRemovalWarnings } from "../../service-warnings.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
 import {
@@ -22,6 +24,8 @@ import {
 } from "../../stack/deploy.ts";
 import { listStacks, stackToJson } from "../../stack/list.ts";
 import { readPathRequest, requireFilledVolumes } from "../../stack/plan-paths.ts";
+import { formatTimestamp, isAfter, readStart } from "../../stack/precedence.ts";
+import { findStackRollback, refuseUndo } from "../../stack/repeats.ts";
 import {
   findStack,
   type StackContents,
@@ -44,6 +48,10 @@ const STACK_ENTRY_BYTES_MAX = 1024 * 1024;
 
 const stackList = linearizable((backend) => json(listStacks(backend.view)));
 
+const clock = linearizable((backend) =>
+  typedJson<"GET /skein/v1/clock">({ Now: formatTimestamp(readClock(backend)) }),
+);
+
 const stackInspect = linearizable((backend, { subject }) => {
   const stack = findStack(backend.view, subject);
   if (stack !== undefined) return json(stackToJson(backend.view, stack));
@@ -64,7 +72,13 @@ const stackDeploy = linearizable(async (backend, request) => {
 const stackRollback = linearizable(async (backend, request) => {
   const stack = findStack(backend.view, request.subject);
   if (stack === undefined) return orThrow(notFound(request.subject));
-  const stackRequest = orThrow(buildRollbackRequest(stack, getParameter(request, "to")));
+  const to = getParameter(request, "to");
+  const isWary = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
+  const isRetry = backend.findResult(request.requestId)?.ok === true;
+  if (isWary && !isRetry && to === undefined && findStackRollback(stack) === "finished") {
+    orThrow(refuseUndo(`stack ${stack.name}`));
+  }
+  const stackRequest = orThrow(buildRollbackRequest(stack, to));
   return deploy(backend, request, { stackRequest, dry: false });
 });
 
@@ -87,6 +101,7 @@ const stackRemove = idempotentWrite(
 );
 
 export const STACK_HANDLERS = {
+  clock,
   "stack-list": stackList,
   "stack-inspect": stackInspect,
   "stack-deploy": stackDeploy,
@@ -110,9 +125,10 @@ async function deploy(
   const replacesLabels = orThrow(
     parseBoolParameter("replace-labels", getParameter(request, "replace-labels")),
   );
+  const started = orThrow(readStart(getParameter(request, "started"), readClock(backend)));
   const { stackRequest, deployment } = await planWithSite(
     backend,
-    { ...sent, replacesLabels },
+    { ...sent, replacesLabels, started },
     dry,
   );
   if (!deployment.ok) return { kind: "error", error: deployment.error };
@@ -135,7 +151,10 @@ async function deploy(
       SpecDigests,
     });
   };
-  if (command === undefined) return done();
+  if (command === undefined) {
+    if (!dry) recordUnchanged(backend, stackRequest.name, started);
+    return done();
+  }
 
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `deployment of stack ${stackRequest.name}`;
@@ -161,6 +180,21 @@ async function deploy(
     const written = await proposeWrite(backend, request, { command: rest.command, operation });
     return written.ok ? done() : written.error;
   });
+}
+
+function readClock(backend: ApiBackend): Timestamp {
+  return { index: backend.view.index, time: Math.floor(backend.storeNow()) };
+}
+
+/** A request that changes nothing writes nothing, so only its leader knows of it. By stack name. */
+const unchangedStarts = new WeakMap<ClusterView, Map<string, Timestamp>>();
+
+function recordUnchanged({ view }: ApiBackend, name: string, started: Timestamp): void {
+  const known = [...(unchangedStarts.get(view) ?? [])].filter(([stack]) => findStack(view, stack));
+  const starts = new Map(known);
+  const last = starts.get(name);
+  if (last === undefined || isAfter(started, last)) starts.set(name, started);
+  unchangedStarts.set(view, starts);
 }
 
 /** The site is measured only if the plan needs it. That takes time, so the plan is made again. */
@@ -233,6 +267,7 @@ function buildContext(backend: ApiBackend): StackContext {
     view: backend.view,
     newId: () => backend.newId(),
     secrets,
+    unchangedSince: (name) => unchangedStarts.get(backend.view)?.get(name),
     ...getServiceDefaults(backend.config),
   };
 }

@@ -1,0 +1,185 @@
+/** `skein stack deploy`: builds the images, sends the stack, and waits for the result. */
+import type { DeployedStack } from "@skein/common/api/skein-responses";
+import { mapAt } from "@skein/common/compose/tree";
+import { validateStackName } from "@skein/common/model/stack";
+import type { ApiCallError, ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
+import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
+import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
+import type { LoadedStack } from "../../stack/load.ts";
+import type { ResolvedStack } from "../../stack/resolve.ts";
+import { buildImage } from "../image/build-image.ts";
+import { connectApi, retryOnConflict, toCommandError } from "../shared/requests.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
+import { type FileFlags, load } from "./load-files.ts";
+import { type ReportFlags, reportAndWait } from "./report.ts";
+import {
+  checkAbsoluteBinds,
+  checkMissingFiles,
+  deployWithPaths,
+  describeUploads,
+  prepareProjectPaths,
+} from "./send-paths.ts";
+import { type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
+
+export type DeployFlags = FileFlags &
+  ReportFlags & {
+    readonly allowMissingFiles?: boolean;
+    readonly build?: boolean;
+    readonly note?: string;
+    readonly replaceLabels?: boolean;
+    readonly resolveImage?: ResolveImageMode;
+  };
+
+/** A script that rolls back after every error would undo the deployment before a refused one. */
+export async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
+  const attempt = { mayBeAccepted: false };
+  try {
+    await sendAndWait(given, flags, attempt);
+  } catch (error) {
+    if (!(error instanceof CommandError) || attempt.mayBeAccepted || flags.plan) throw error;
+    throw new CommandError(
+      `${error.message}\nNothing was deployed, so there is nothing to roll back.`,
+    );
+  }
+}
+
+async function sendAndWait(
+  given: string | undefined,
+  flags: DeployFlags,
+  attempt: { mayBeAccepted: boolean },
+): Promise<void> {
+  const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
+  const name = given ?? loaded.name;
+  const what = `deploy stack ${name}`;
+  const invalid = validateStackName(name);
+  if (invalid !== undefined) {
+    const remedy = "Give it a name, as in skein deploy myapp, or set name: in the Compose file.";
+    throw new CommandError(`Cannot ${what}: ${invalid}\n${remedy}`);
+  }
+  const api = await connectApi(flags, what);
+  // A manager of an earlier release has no clock.
+  const clock = await tryCallRoute(api, "GET /skein/v1/clock");
+  const session = { api, flags, what, attempt, started: clock.ok ? clock.value.Now : undefined };
+
+  const stack = { ...loaded, name };
+  await checkAbsoluteBinds(session, stack, flags.detach === true);
+  let prepared = await prepareProjectPaths(session, stack);
+  const getPaths = () => (typeof prepared === "string" ? undefined : prepared);
+  if (!flags.allowMissingFiles)
+    checkMissingFiles(session, loaded, getPaths(), flags.build !== false);
+  const images = await buildStackImages(api, getPaths()?.stack ?? stack, flags);
+
+  // Another revision may have come during the build, and changed what the paths are.
+  const response = await retryOnConflict(async (count) => {
+    if (count > 1) prepared = await prepareProjectPaths(session, stack);
+    return sendStack(session, { stack, prepared, images });
+  });
+  await reportAndWait(api, name, response, {
+    ...flags,
+    paths: getPaths()?.plan.paths,
+    file: loaded.fileNames,
+  });
+}
+
+interface Session {
+  readonly api: ApiClient;
+  readonly flags: DeployFlags;
+  readonly what: string;
+  readonly attempt: { mayBeAccepted: boolean };
+  /** The cluster's clock when the command started. */
+  readonly started: string | undefined;
+}
+
+interface BuiltStack {
+  readonly stack: LoadedStack;
+  readonly prepared: Awaited<ReturnType<typeof prepareProjectPaths>>;
+  readonly images: ReadonlyMap<string, string>;
+}
+
+async function sendStack(
+  session: Session,
+  { stack, prepared, images }: BuiltStack,
+): Promise<DeployedStack> {
+  const { api, flags, what, attempt, started } = session;
+  const { name } = stack;
+  const paths = typeof prepared === "string" ? undefined : prepared;
+  const built = withBuiltImages(paths?.stack ?? stack, images);
+  const mode = flags.resolveImage ?? "always";
+  const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
+  const body = {
+    Compose: tree,
+    Configs: encodeContents(built, "configs"),
+    Secrets: encodeContents(built, "secrets"),
+    ...(flags.note === undefined ? {} : { Note: flags.note }),
+    ...(paths && { Paths: describeUploads(paths) }),
+  };
+
+  const send = async (isDry: boolean): Promise<DeployedStack> => {
+    const query = {
+      ...(flags.replaceLabels && { "replace-labels": "1" }),
+      ...(isDry && { "dry-run": "1" }),
+      ...(prepared !== "unsupported" && { paths: "1" }),
+      ...(started !== undefined && { started }),
+    };
+    const options = { id: name, query, headers, body };
+    const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);
+    attempt.mayBeAccepted ||= !isDry && (result.ok || !isRefusal(result.error));
+    if (result.ok) return result.value;
+    throw toCommandError(withLineNumbers(result.error, stack), what);
+  };
+  const isPlan = flags.plan === true;
+  const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
+
+  const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
+  for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))
+    printNotice(line);
+  return response;
+}
+
+/** After a lost connection or a lost leader, the change may still have been written. */
+function isRefusal({ status, code }: ApiCallError): boolean {
+  return (status >= 400 && status < 500) || status === 501 || code === "version-conflict";
+}
+
+/** Adds file and line to the cluster's error, which names only a service and a key. */
+function withLineNumbers(error: ApiCallError, { formatFinding }: LoadedStack): ApiCallError {
+  const message = error.message.replaceAll(
+    /^ {2}(services\.\S+): (.*)$/gm,
+    (_, path: string, reason: string) => `  ${formatFinding({ path, reason })}`,
+  );
+  return { ...error, message };
+}
+
+function encodeContents(stack: ResolvedStack, kind: "configs" | "secrets"): Record<string, string> {
+  const own = stack.contents.filter((content) => content.kind === kind);
+  return Object.fromEntries(
+    own.map((content) => [content.key, Buffer.from(content.data).toString("base64")]),
+  );
+}
+
+/** Returns each built service's image. Nothing is deployed unless every build succeeds. */
+async function buildStackImages(
+  api: ApiClient,
+  stack: LoadedStack,
+  flags: { readonly build?: boolean; readonly plan?: boolean },
+): Promise<ReadonlyMap<string, string>> {
+  const { builds, findings } = readStackBuilds(stack, stack.name);
+  for (const line of formatIgnoredKeys(findings.ignored, [...builds.keys()])) printNotice(line);
+  const images = new Map<string, string>();
+  for (const { build, services } of groupEqualBuilds(builds)) {
+    const [name = ""] = build.tags;
+    const use = (image: string): void => {
+      for (const service of services) images.set(service, image);
+    };
+    use(name);
+    if (flags.build === false) continue;
+    // `--plan` rebuilds no existing image. It builds a missing one, or the cluster would pull it.
+    const inspect = { method: "GET", path: `/images/${name}/json` } as const;
+    const isReused = flags.plan === true && (await api.call(inspect)).ok;
+    if (isReused)
+      printNotice(`${name} would be built first, which may update ${services.join(", ")}`);
+    else use((await buildImage(api, build, {})).Pinned);
+  }
+  return images;
+}
