@@ -75,6 +75,15 @@ describe("a volume with a standby", () => {
     }
   });
 
+  it("lacks no migration without a job, and needs a time that is a number", async () => {
+    const get = (query: string) =>
+      requestApi(cluster.managers[0]?.socket ?? "", `GET /skein/v1/migrations?${query}`);
+    const { body } = await get("volumes=db&since=1");
+    expect(body).to.deep.equal({ migrations: [], reruns: [], stacks: [] });
+    for (const query of ["since=1", "volumes=db&since=2h", "volumes=db&until=-1"])
+      expect((await get(query)).status, query).to.equal(400);
+  });
+
   it("lists its snapshot, and the ID of a retired copy until that is discarded", async () => {
     const headings = async () => {
       const { sets, now } = await fetchVolumeSets(api, "list");

@@ -94,8 +94,10 @@ describe("a running service whose volume has a standby", function commands() {
       const { code, err } = await attempt(...args, "data");
       expect([code, err.includes(text)], err).to.deep.equal([1, true]);
     }
+    // This one waits for the node. The next adds that it is off.
+    await cluster().skein("volume", "promote", "--yes", "--detach", "data");
     const { code, err } = await runPrinted(String(status), /skein volume (promote [^,]*)/);
-    expect([code, /kept as the retired copy/.test(err)], err).to.deep.equal([0, true]);
+    expect([code, /joins it.*kept as the retired copy/s.test(err)], err).to.deep.equal([0, true]);
     expect(await append("four")).to.match(/^one\ntwo\nthree\nfour\n?$/);
   });
 });

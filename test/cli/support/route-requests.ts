@@ -79,6 +79,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "GET /skein/v1/volumes": [200],
   "POST /skein/v1/volumes/{id}/retire": [404, { ...missing, query: "node=missing" }],
   "GET /skein/v1/volume-sets": [200, local],
+  "GET /skein/v1/migrations": [200, { query: "volumes=missing&since=1" }],
   "GET /skein/v1/volumes/{id}/history": [404, missing],
   "POST /skein/v1/volumes/{id}/snapshot": [404, missing],
   "POST /skein/v1/volumes/{id}/move": [404, missing],

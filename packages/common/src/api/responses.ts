@@ -69,6 +69,7 @@ export const RESPONSE_SCHEMAS = {
   "POST /skein/v1/rebalance": skein.rebalanceResponseSchema,
   "GET /skein/v1/volumes": volumeListSchema,
   "GET /skein/v1/volume-sets": sets.volumeSetListSchema,
+  "GET /skein/v1/migrations": sets.migrationReportSchema,
   "GET /skein/v1/volumes/{id}/history": sets.volumeHistorySchema,
   "POST /skein/v1/volumes/{id}/snapshot": sets.acceptedSetRequestSchema,
   "POST /skein/v1/volumes/{id}/move": sets.acceptedSetRequestSchema,

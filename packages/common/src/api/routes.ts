@@ -56,6 +56,7 @@ const TABLE = [
   ["GET", "/skein/v1/volumes", "volume-copy-list", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/retire", "volume-copy-retire", "cluster"],
   ["GET", "/skein/v1/volume-sets", "volume-set-list", "cluster"],
+  ["GET", "/skein/v1/migrations", "migration-list", "cluster"],
   ["GET", "/skein/v1/volumes/{id}/history", "volume-history", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/snapshot", "volume-snapshot", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/move", "volume-move", "cluster"],

@@ -46,6 +46,8 @@ const listedSetSchema = v.object({
       isStandby: v.boolean(),
       /** It is the standby again once a service asks for snapshots. Absent before 0.10.0. */
       isUnused: v.exactOptional(v.boolean()),
+      /** A move has left it, and a promotion uses it until the new standby has a snapshot. */
+      isStandIn: v.exactOptional(v.boolean()),
       isDiscarding: v.boolean(),
       /** Why this standby has not gone with its volumes. */
       keptBecause: optionalText,
@@ -60,6 +62,17 @@ const listedSetSchema = v.object({
       phase: v.string(),
       startedAt: v.number(),
       target: v.exactOptional(standbySchema),
+      /** After the switch: the owner before it. */
+      previous: v.exactOptional(v.object(place)),
+      /** What a restore fetches: restic's ID, and the name that each volume gets. */
+      source: v.exactOptional(
+        v.object({
+          snapshotId: optionalText,
+          volumes: v.array(v.object({ from: v.string(), to: v.string() })),
+        }),
+      ),
+      /** The user has cancelled it, and it puts the earlier files back. */
+      isCancelled: v.exactOptional(v.boolean()),
       waitingFor: optionalText,
       /** Why its latest job failed. It tries again. */
       error: optionalText,
@@ -117,3 +130,33 @@ export const volumeHistorySchema = v.object({
   /** The off-site snapshots that have the volume, newest first. */
   snapshots: v.array(historyEntrySchema),
 });
+
+/** The migrations that volumes may lack if their data is of the time `since`. */
+export const migrationReportSchema = v.object({
+  migrations: v.array(
+    v.object({
+      service: v.string(),
+      stack: optionalText,
+      /** The deployment that brought this version of the job, if the history still has it. */
+      revision: optionalNumber,
+      /** It `ran`, `ended` or `failed` later, is `running`, is too `close`, or is `unknown`. */
+      verdict: v.string(),
+      /** It `mounts` a volume, `depends` on a service that does, or that is only `possible`. */
+      link: v.string(),
+    }),
+  ),
+  /** The jobs that can run again, in the order of their dependencies. */
+  reruns: names,
+  stacks: v.array(
+    v.object({
+      name: v.string(),
+      /** The last good revision before those migrations, if there is one. */
+      rollbackTo: optionalNumber,
+      /** The stack has gone back to that revision already. */
+      isBack: v.boolean(),
+      /** It has dropped revisions that may be later than the data. */
+      isHistoryShort: v.boolean(),
+    }),
+  ),
+});
+export type MigrationReport = Decoded<typeof migrationReportSchema>;

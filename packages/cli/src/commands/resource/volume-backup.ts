@@ -4,7 +4,6 @@
  */
 import { createReadStream, createWriteStream, existsSync, promises as fs } from "node:fs";
 import { dirname } from "node:path";
-import { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
@@ -23,6 +22,7 @@ import {
   printNotice,
 } from "../shared/target.ts";
 import { findAnonymousCopy } from "./volume-anonymous.ts";
+import { findArchiveTime } from "./volume-archive-time.ts";
 import {
   chooseOnlyCopy,
   chooseReplacedCopy,
@@ -31,6 +31,7 @@ import {
   listCurrentCopies,
 } from "./volume-choice.ts";
 import { editLabelledSlots } from "./volume-labels.ts";
+import { printMigrations } from "./volume-migrations.ts";
 import { findCopy, toArchiveSource } from "./volume-recover.ts";
 import { describeForgottenCopy, findOwningSet } from "./volume-set-text.ts";
 import { fetchVolumeSets, printKeptStandby } from "./volume-sets.ts";
@@ -108,7 +109,9 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   const { sets } = await fetchVolumeSets(op.api, op.what);
   const trySwitch = previous && (await prepareSwitch(op, previous, target));
   const path = await prepareVolumeUpload(op, target, flags.replace === true);
-  await verifyFile(file, op.what);
+  const data = { volumes: [volume], since: await verifyFile(file, op.what) };
+  await printMigrations(op, data);
+
   const content = () => createReadStream(file).compose(createGunzip());
   const sent = await op.api.upload(path, { type: "application/x-tar", content });
   if (!sent.ok) throw toRestoreError(op, sent.error);
@@ -124,10 +127,12 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   if (flags.json === true) printJson({ volume, node, file });
   else print(`Restored volume ${volume} on ${node} from ${file}`);
   printKeptStandby(findOwningSet(sets, previous ?? target));
-  if (previous === undefined) return;
-  const files = isCopyLost(previous) ? "" : ` The files on ${previous.node} remain.`;
-  printNotice(`Its tasks now run on ${node}.${files}`);
-  if (files) printNotice(describeForgottenCopy(previous, node));
+  if (previous !== undefined) {
+    const files = isCopyLost(previous) ? "" : ` The files on ${previous.node} remain.`;
+    printNotice(`Its tasks now run on ${node}.${files}`);
+    if (files) printNotice(describeForgottenCopy(previous, node));
+  }
+  await printMigrations(op, data);
 }
 
 async function locateCopy(begun: VolumeOperation, prefix: string): Promise<ListedCopy> {
@@ -168,16 +173,20 @@ async function findReplacedCopy(
   return copy;
 }
 
-/** Reads the file to its end, where gzip has its checksum, before any of it is sent. */
-async function verifyFile(file: string, what: string): Promise<void> {
-  const discard = new Writable({ write: (_chunk, _encoding, done) => done() });
-  await pipeline(createReadStream(file), createGunzip(), discard).catch((error: unknown) => {
-    const reason =
-      "syscall" in Object(error)
-        ? `cannot be read (${formatSystemError(error)})`
-        : `is damaged, or not a volume backup (${errorMessage(error)})`;
-    throw new CommandError(`Cannot ${what}: ${file} ${reason}`);
-  });
+/**
+ * Reads the file to its end, where gzip has its checksum, before any of it is sent. Returns the
+ * time of its data, if it can tell.
+ */
+async function verifyFile(file: string, what: string): Promise<number | undefined> {
+  return pipeline(createReadStream(file), createGunzip(), findArchiveTime).catch(
+    (error: unknown) => {
+      const reason =
+        "syscall" in Object(error)
+          ? `cannot be read (${formatSystemError(error)})`
+          : `is damaged, or not a volume backup (${errorMessage(error)})`;
+      throw new CommandError(`Cannot ${what}: ${file} ${reason}`);
+    },
+  );
 }
 
 function toRestoreError(op: VolumeOperation, error: ApiCallError): CommandError {

@@ -6,7 +6,8 @@ import { hasMessageCode } from "@skein/common/model/message-codes";
 import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
 import { isCopyLost } from "./volume-choice.ts";
 import { moveUnusedVolume } from "./volume-copy.ts";
-import { finishOperation } from "./volume-recover.ts";
+import { repeatsMove } from "./volume-join.ts";
+import { finishOperation, printJoin } from "./volume-recover.ts";
 import {
   findOwningSet,
   findStandby,
@@ -18,6 +19,7 @@ import {
   beginSetOperation,
   discardRetiredCopy,
   fetchVolumeSets,
+  findSetThatLeft,
   followOperation,
   refuseOperation,
   requestSet,
@@ -41,13 +43,17 @@ export async function moveVolume(
 ): Promise<void> {
   if (flags.cancel === true) return cancelOperation(volume, flags);
   const begun = await beginVolumeOperation("move", volume, flags);
-  const source = await findSourceCopy(begun, flags.from);
-  const target = to === undefined ? undefined : await findCopyOnNode(begun, to);
   const list = await fetchVolumeSets(begun.api, begun.what);
+  const left = findSetThatLeft({ ...begun, list }, flags.from);
+  const source = await findSourceCopy(begun, left?.owner?.nodeId ?? flags.from);
+  const target = to === undefined ? undefined : await findCopyOnNode(begun, to);
   const op = { ...begun, list, nodeId: source.nodeId, set: findOwningSet(list.sets, source) };
+  if (op.set && repeatsMove(op.set, target?.nodeId)) {
+    printJoin(op, op.set, `The move to ${op.set.operation?.target?.node}`);
+    return finishMove(op, op.set, flags);
+  }
+
   const { operation } = op.set ?? {};
-  const isRepeated = [undefined, operation?.target?.nodeId].includes(target?.nodeId);
-  if (op.set && operation?.kind === "move" && isRepeated) return finishMove(op, op.set, flags);
   const recoveries = listRecoveries(op.set);
   if (recoveries.length > 0 && (isCopyLost(source) || source.nodeState === "down")) {
     throw refuseOperation(op, [op.set?.fault, ...recoveries].join("\n"));
@@ -130,7 +136,7 @@ async function moveAndDelete(
 ): Promise<void> {
   await prepareVolumeUpload(op, target, replace === true);
   const started = await requestSet(op, "move", { to: target.nodeId, replace });
-  const set = await followOperation(op, started, true);
+  const set = await followOperation(op, started, { isQuiet: true });
   print(`Moved volume ${op.volume} from ${source.node} to ${target.node}`);
   const deletion = { ...op, what: "delete the original", nodeId: target.nodeId };
   for (const { id } of listNewlyRetired(op.set, set).filter(({ isStandby }) => !isStandby)) {
@@ -138,11 +144,19 @@ async function moveAndDelete(
       throw new CommandError(`${errorMessage(error)}\nIt stays listed in skein volume ls.`);
     });
   }
+  if (set.retired.some(({ isStandIn }) => isStandIn)) {
+    const wait = `To wait for it: skein volume snapshot ${op.volume}`;
+    printNotice(
+      `The move has used the standby, so there is none until the next snapshot.\n${wait}`,
+    );
+  }
 }
 
 function finishMove(op: SetOperation, started: ListedSet, flags: MoveFlags): Promise<void> {
-  return finishOperation(op, started, flags, ({ volumes, owner }) => {
-    return `Moved ${nameVolumes(volumes)} from ${started.owner?.node} to ${owner?.node}`;
+  const from = started.operation?.previous ?? started.owner;
+  return finishOperation(op, started, flags, {
+    describe: ({ volumes, owner }) =>
+      `Moved ${nameVolumes(volumes)} from ${from?.node} to ${owner?.node}`,
   });
 }
 

@@ -56,7 +56,7 @@ export function describePhase(operation: NonNullable<ListedSet["operation"]>): s
 
 /** The copies that have been retired since `before`, and that only the user deletes. */
 export function listNewlyRetired(
-  before: ListedSet | undefined,
+  before: Pick<ListedSet, "retired"> | undefined,
   after: ListedSet,
 ): readonly ListedRetiredCopy[] {
   const known = new Set(before?.retired.map(({ id }) => id));

@@ -72,6 +72,9 @@ export function selectSet(
   flag: string,
 ): SetOperation {
   const { volume, copies, list } = op;
+  const left = findSetThatLeft(op, reference);
+  if (left?.owner) return { ...op, nodeId: left.owner.nodeId, set: left };
+
   const sets = list.sets.filter(({ volumes }) => volumes.includes(volume));
   const current = listCurrentCopies(copies);
   const others = sets
@@ -85,6 +88,18 @@ export function selectSet(
   if (set !== undefined && reference === undefined) return { ...op, set };
   const where = reference === undefined ? "" : ` on ${reference}`;
   throw refuseOperation(op, `there is no such volume${where}\nRun: skein volume ls`);
+}
+
+/** The set that a running operation has just taken from this node. A repeated command means it. */
+export function findSetThatLeft(
+  { volume, list }: SetOperation,
+  reference: string | undefined,
+): ListedSet | undefined {
+  return list.sets.find(({ volumes, operation }) => {
+    const previous = operation?.previous && toUnlistedCopy(volume, operation.previous);
+    if (!previous || reference === undefined || !volumes.includes(volume)) return false;
+    return matchCopies([previous], reference).length > 0;
+  });
 }
 
 export function refuseOperation(
@@ -183,23 +198,29 @@ function isStalled(set: ListedSet | undefined): boolean {
   return phase !== "copying" && (waitingFor ?? error) !== undefined;
 }
 
-/**
- * Waits for the end of the set's operation, and fails if that did. With `isQuiet` it waits only
- * until the files are in place, as the move of an unused volume always has.
- */
+interface FollowOptions {
+  /** Waits only until the files are in place, as the move of an unused volume always has. */
+  readonly isQuiet?: boolean;
+  /** Gets the set each time that it is seen with the operation. */
+  readonly onProgress?: (set: ListedSet) => void;
+}
+
+/** Waits for the end of the set's operation, and fails if that did. */
 export async function followOperation(
   op: VolumeOperation,
   started: ListedSet,
-  isQuiet = false,
+  { isQuiet = false, onProgress }: FollowOptions = {},
 ): Promise<ListedSet> {
   const id = (started.operation ?? started.lastOperation)?.id;
   const advice = `To cancel it: ${formatCancelCommand(op, started)}`;
   if (!isQuiet)
     printNotice(`The cluster carries this out, so Ctrl-C does not cancel it. ${advice}`);
-  const describe = ({ operation }: ListedSet) =>
-    operation?.id !== id || !operation || (isQuiet && operation.phase === "starting")
-      ? undefined
-      : describePhase(operation);
+  const describe = (seen: ListedSet): string | undefined => {
+    const { operation } = seen;
+    if (operation === undefined || operation.id !== id) return undefined;
+    onProgress?.(seen);
+    return isQuiet && operation.phase === "starting" ? undefined : describePhase(operation);
+  };
   const set = await watchSet(op, started, { describe, advice, isQuiet });
   if (set !== undefined && set.operation?.id === id) return set;
   if (set === undefined || set.lastOperation?.id !== id) {

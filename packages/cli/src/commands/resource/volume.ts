@@ -3,6 +3,7 @@ import { Option } from "commander";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseTimeFlag } from "../shared/flag-parsers.ts";
 import { backUpVolume, restoreVolume } from "./volume-backup.ts";
+import type { RestoreTime } from "./volume-join.ts";
 import { inspectVolumes, listVolumes } from "./volume-list.ts";
 import { type MoveFlags, moveVolume } from "./volume-move.ts";
 import { pruneVolumes } from "./volume-prune.ts";
@@ -92,11 +93,17 @@ function addTransferCommands(volume: SkeinCommand): void {
     .run(backUpVolume);
 }
 
+function parseRestoreTime(text: string): RestoreTime {
+  if (text === "now") return { time: Number.POSITIVE_INFINITY, isRelative: true };
+  const time = parseTimeFlag(text);
+  return { time, isRelative: time !== Date.parse(text) };
+}
+
 function addRestoreCommand(volume: SkeinCommand): void {
   const at = new Option(
     "--at <time>",
     "Use the newest off-site snapshot at or before this time: now, 2h, or a timestamp",
-  ).argParser((text) => (text === "now" ? Number.POSITIVE_INFINITY : parseTimeFlag(text)));
+  ).argParser(parseRestoreTime);
   const restore: SkeinCommand = volume
     .subcommand(
       "restore <volume>",

@@ -6,6 +6,7 @@ import { deriveBackupKey } from "@skein/common/system/backup/backup-file";
 import type { BackupSource } from "@skein/common/wire/backup";
 import type { ApiClient } from "../../api/client.ts";
 import { readServerVersion } from "../help/version.ts";
+import { printMigrations } from "../resource/volume-migrations.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseTimeFlag } from "../shared/flag-parsers.ts";
 import { callApi } from "../shared/requests.ts";
@@ -76,6 +77,18 @@ export async function createWithBackup(
   return {
     nodeId: await restore({ path: resolve(source), header: encode(header), key: encode(key) }),
   };
+}
+
+/** A volume's snapshot may be older than the cluster's state, which has its migrations as done. */
+export async function printRestoredMigrations(
+  api: ApiClient,
+  report: RestoreReport,
+): Promise<void> {
+  for (const { name, snapshot } of report.volumes) {
+    if (snapshot === undefined) continue;
+    // The report has whole seconds.
+    await printMigrations({ api }, { volumes: [name], since: Date.parse(snapshot.at) + 999 });
+  }
 }
 
 function isDirectory(path: string): boolean {

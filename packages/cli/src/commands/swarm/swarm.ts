@@ -26,7 +26,12 @@ import {
   printText,
 } from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
-import { addFromBackupOptions, createWithBackup, type FromBackupFlags } from "./from-backup.ts";
+import {
+  addFromBackupOptions,
+  createWithBackup,
+  type FromBackupFlags,
+  printRestoredMigrations,
+} from "./from-backup.ts";
 import {
   addIngressOptions,
   type IngressFlags,
@@ -223,6 +228,7 @@ async function init(flags: JoinFlags): Promise<void> {
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   if (flags.json === true) return printJson({ nodeId, backup: report });
   if (report) printText(`${describeRestore(report, flags.rehearsal === true).join("\n")}\n`);
+  if (report) await printRestoredMigrations(api, report);
   // A rebuilt cluster needs the lines for the kinds of servers that it had.
   const role = (report?.managers ?? 1) > 1 ? "manager" : "worker";
   const created = `This machine is now a manager (node ${String(nodeId)}).`;

@@ -5,7 +5,7 @@ import { isMovedByDrain } from "../../../leader/volumes/sets/holds.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
 import { explainKeptStandby } from "../../../leader/volumes/sets/removal.ts";
 import { patchRow } from "../../../leader/volumes/sets/rows.ts";
-import { toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
+import { findStandIn, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
 import { explainUnavailableSet, listSetRecoveries, needsNodeOff } from "./recovery.ts";
@@ -63,6 +63,7 @@ function describeRetired(
     retiredAt,
     isStandby: standby !== undefined,
     isUnused: id === set.standby?.id,
+    ...(id === findStandIn(view, set)?.id && { isStandIn: true }),
     isDiscarding: discard !== undefined,
     ...(keptBecause && { keptBecause }),
     ...(discardFailure && { error: discardFailure.error }),
@@ -72,8 +73,12 @@ function describeRetired(
 function describeOperation(view: ClusterView, set: VolumeSet): Pick<ListedSet, "operation"> {
   if (set.operation === undefined) return {};
   const { id, kind, phase, startedAt, target, waitingFor, failure } = set.operation;
+  const { previous, source, isCancelled } = set.operation;
   const details = {
     ...(target && { target: describeStandby(view, target) }),
+    ...(previous && { previous: describePlace(view, previous) }),
+    ...(source && { source }),
+    ...(isCancelled && { isCancelled }),
     ...(waitingFor !== undefined && { waitingFor }),
     ...(failure && { error: failure.error }),
   };

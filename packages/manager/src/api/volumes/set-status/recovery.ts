@@ -9,7 +9,7 @@ import {
   findSetOfCopy,
   listSetServices,
 } from "../../../leader/volumes/sets/members.ts";
-import { explainUnpromotable } from "../../../leader/volumes/sets/standbys.ts";
+import { explainUnpromotable, findStandIn } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted, listCopies, listOwnCopies } from "../../../store/volumes/copies.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
@@ -46,7 +46,7 @@ export function listSetRecoveries(
   set: VolumeSet,
   wall: number | undefined,
 ): ListedSet["recovery"] {
-  const { owner, standby, offsite, operation } = set;
+  const { owner, offsite, operation } = set;
   if (!owner || !explainUnavailableSet(view, set)) return [];
   if (operation !== undefined && operation.kind !== "move") return [];
   const age = ({ takenAt }: { readonly takenAt: number }): string =>
@@ -55,23 +55,26 @@ export function listSetRecoveries(
     ? ["--node-is-off ", `, once ${describePlace(view, owner).node} is switched off`]
     : ["", ""];
   const subject = `${flag}${referToSet(view, set, "--from")}`;
+  const standIn = findStandIn(view, set);
+  const standby = standIn ?? set.standby;
+  const takenAt = standIn?.retiredAt ?? set.standby?.snapshot?.takenAt;
   const place = standby && describePlace(view, standby);
   const isUnused = !isSetScheduled(view, set);
-  const noun = isUnused ? "unused standby" : "standby";
+  const noun = standIn ? "files that the move left" : `${isUnused ? "unused " : ""}standby`;
   // An update would wait for the task, which needs the promotion.
-  const run = explainUnpromotable(view, set)
+  const run = explainUnpromotable(view, set, standby)
     ?.split("\nRun: ")[1]
     ?.replace("service update", "$& --detach");
-  const promotion = standby?.snapshot &&
+  const promotion = takenAt !== undefined &&
     place?.nodeState === "ready" && {
       command: `${run ? `${run} && ` : ""}skein volume promote ${subject}`,
-      source: `the ${noun} on ${place.node}${age(standby.snapshot)}${condition}`,
+      source: `the ${noun} on ${place.node}${age({ takenAt })}${condition}`,
     };
   const restore = offsite && {
     command: `skein volume restore --at now ${subject}`,
     source: `the off-site snapshot${age(offsite)}${condition}`,
   };
-  const isOutdated = isUnused && (offsite?.takenAt ?? 0) > (standby?.snapshot?.takenAt ?? 0);
+  const isOutdated = isUnused && (offsite?.takenAt ?? 0) > (takenAt ?? 0);
   return (isOutdated ? [restore, promotion] : [promotion, restore]).flatMap((way) => way || []);
 }
 

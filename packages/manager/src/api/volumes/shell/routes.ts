@@ -9,11 +9,32 @@ import { proposeWrite, replayOnRetry } from "../../shell/handler.ts";
 import { type ApiRequest, getParameter } from "../../shell/request.ts";
 import { skeinHandler } from "../../shell/routes/skein.ts";
 import { buildVolumeList } from "../listing.ts";
+import { buildMigrationReport } from "../migrations/report.ts";
 import { pathCheckHandler } from "./path-check.ts";
 import { VOLUME_SET_HANDLERS } from "./set-routes.ts";
 
 const listHandler = skeinHandler("list volumes", ["name"], ({ view }, request) =>
   typedJson<"GET /skein/v1/volumes">(buildVolumeList(view, getParameter(request, "name"))),
+);
+
+const migrationsHandler = skeinHandler(
+  "list migrations",
+  ["volumes", "since", "until"],
+  ({ view }, request) => {
+    const invalid = (reason: string): ApiException =>
+      new ApiException(400, "bad-request", `Cannot list migrations: ${reason}`);
+    const volumes = getParameter(request, "volumes")?.split(",");
+    if (volumes === undefined) throw invalid("the parameter volumes is required");
+
+    const [since, until] = ["since", "until"].map((name) => {
+      const text = getParameter(request, name);
+      if (text === undefined) return undefined;
+      if (/^\d{1,15}$/.test(text)) return Number(text);
+      throw invalid(`${name} must be milliseconds since 1970`);
+    });
+    const report = buildMigrationReport(view, { volumes, since, until });
+    return typedJson<"GET /skein/v1/migrations">(report);
+  },
 );
 
 const retireHandler = skeinHandler(
@@ -63,6 +84,7 @@ function readRetirement(view: ClusterView, request: ApiRequest): Command {
 export const VOLUME_HANDLERS = {
   "volume-copy-list": listHandler,
   "volume-copy-retire": retireHandler,
+  "migration-list": migrationsHandler,
   "path-check": pathCheckHandler,
   ...VOLUME_SET_HANDLERS,
 } as const;

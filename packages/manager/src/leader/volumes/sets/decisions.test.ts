@@ -315,7 +315,7 @@ testTable<Partial<RetiredCopy>>(
   },
 );
 
-testTable<{ to: string; isWaiting?: true; isOwnerOff?: true }>(
+testTable<{ to: string; isWaiting?: true; isOwnerOff?: true; snapshotId?: string }>(
   "a request to restore",
   [
     ["under another name", { to: "other", isWaiting: true, isOwnerOff: true }, "other is copying"],
@@ -325,10 +325,15 @@ testTable<{ to: string; isWaiting?: true; isOwnerOff?: true }>(
       { to: "data", isWaiting: true, isOwnerOff: true },
       "data is fencing",
     ],
-    ["again", { to: "data", isWaiting: true }, "status 409"],
+    ["again", { to: "data", isWaiting: true }, "data is fencing"],
+    [
+      "another snapshot, with the owner off",
+      { to: "data", isWaiting: true, isOwnerOff: true, snapshotId: "other" },
+      "status 409",
+    ],
     ["in place", { to: "data" }, "data is copying"],
   ],
-  ({ to, isWaiting, isOwnerOff }) => {
+  ({ to, isWaiting, isOwnerOff, ...other }) => {
     const cluster = withStandby();
     if (isWaiting) {
       cluster.down("w1");
@@ -336,7 +341,10 @@ testTable<{ to: string; isWaiting?: true; isOwnerOff?: true }>(
       cluster.work();
     }
 
-    const options = { source: { ...source, volumes: [{ from: "data", to }] }, isOwnerOff };
+    const options = {
+      source: { ...source, ...other, volumes: [{ from: "data", to }] },
+      isOwnerOff,
+    };
     const plan = planRestore(cluster.context, DATA, options);
     if (!plan.ok) return `status ${plan.error.status}`;
     const row = plan.value.command.sets[0]?.row;

@@ -208,7 +208,7 @@ describe("a move", () => {
     expect(refusal("w2")).to.equal("node w2 cannot run db (has 1 CPUs free, needs 3)");
     expect(refusal("old")).to.equal("node old needs Skein 0.7.0 or later");
     expect(refusal("w1")).to.equal("volume data is already on w1");
-    expect([refusal("w3"), refusal("w3")?.split(";")[0]]).to.deep.equal([
+    expect([refusal("w3"), refusal("w2")?.split(";")[0]]).to.deep.equal([
       undefined,
       "volume data is being moved to w3",
     ]);
@@ -446,4 +446,58 @@ describe("a drain", () => {
       undefined,
     ]);
   });
+});
+
+describe("a repeated request", () => {
+  type Request = (cluster: SetCluster) => ReturnType<typeof planMove>;
+  const requests: Record<string, Request> = {
+    "a move": ({ context }) => planMove(context, DATA, W2),
+    "a move elsewhere": ({ context }) => planMove(context, DATA, { to: nodeId("w3") }),
+    "a promotion": ({ context }) => planPromote(context, DATA),
+    "a restore": ({ context }) => planRestore(context, DATA, { source: source() }),
+    "another restore": ({ context }) =>
+      planRestore(context, DATA, { source: { ...source(), snapshotId: "other" } }),
+  };
+
+  for (const [name, request] of Object.entries(requests)) {
+    it(`joins ${name} before and after its switch, and any other is refused`, () => {
+      const cluster = withStandby();
+      cluster.ask(request(cluster));
+      for (const phase of [cluster.phase(), "installing"]) {
+        const { operation } = cluster.work(() => cluster.phase() === phase).set();
+        for (const other of Object.values(requests)) {
+          const refusal = cluster.ask(other(cluster));
+          if (other === request) expect(refusal).to.equal(undefined);
+          else expect(refusal).to.match(/is being .* skein volume move data --cancel/);
+          expect(cluster.set().operation).to.deep.equal(operation);
+        }
+      }
+    });
+  }
+});
+
+describe("a request to go back during a migration and an update", () => {
+  const requests = {
+    promotion: ({ context }: SetCluster) => planPromote(context, DATA),
+    restore: ({ context }: SetCluster) => planRestore(context, DATA, { source: source() }),
+  };
+
+  for (const [name, request] of Object.entries(requests)) {
+    it(`waits for neither in a ${name}`, () => {
+      const cluster = withStandby();
+      cluster.create("remote", { ...JOB, labels: { "skein.depends_on": "db=service_healthy" } });
+      cluster.add("local", "data", JOB);
+      cluster.converge();
+      cluster.change("db", { task: { forceUpdate: 1 } });
+      cluster.converge();
+      expect(cluster.service("db").updateStatus?.state).to.equal("updating");
+      const jobs = ["remote", "local"].map((job) => cluster.task(job, 0));
+      expect(jobs.map(({ status }) => status.state)).to.deep.equal(["running", "running"]);
+
+      expect(cluster.ask(request(cluster))).to.equal(undefined);
+      const { operation, lastOperation } = cluster.work().set();
+      expect([operation, lastOperation?.error]).to.deep.equal([undefined, undefined]);
+      expect(cluster.task("db", 1).status.state).to.equal("running");
+    });
+  }
 });

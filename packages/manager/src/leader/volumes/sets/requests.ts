@@ -7,10 +7,12 @@ import type {
   RestoreSource,
   RetiredCopy,
   Standby,
+  VolumeOperation,
   VolumeSet,
 } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
+import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { getCopyNodeName } from "../../../store/volumes/copies.ts";
 import { findCaptureFault, findOwnerFault } from "./attempts.ts";
@@ -32,7 +34,7 @@ import {
   toPlace,
   writeSets,
 } from "./rows.ts";
-import { isRetiredCopyInUse, isSetSound, toReportedSet } from "./standbys.ts";
+import { findStandIn, isRetiredCopyInUse, isSetSound, toReportedSet } from "./standbys.ts";
 import {
   abortOperation,
   beginOperation,
@@ -121,6 +123,25 @@ function checkIdle(set: VolumeSet): Checked<never> | undefined {
   );
 }
 
+/**
+ * The plan for a request that the set is already carrying out. It changes nothing, but may add the
+ * user's word that the owner is off.
+ */
+function planJoin(
+  set: VolumeSet,
+  isSame: (operation: VolumeOperation) => boolean,
+  isOwnerOff = false,
+): Checked<SetPlan> | undefined {
+  const { operation } = set;
+  if (operation === undefined || operation.phase === "starting") return undefined;
+  if (operation.isCancelled || !isSame(operation)) return undefined;
+  return toPlan(isOwnerOff ? { ...set, operation: { ...operation, isOwnerOff } } : set);
+}
+
+function isBoundFor({ target }: VolumeOperation, to: NodeId | undefined): boolean {
+  return to === undefined || to === target?.nodeId;
+}
+
 function checkRetired({ retired, volumes: [name] }: VolumeSet): Checked<never> | undefined {
   if (retired.length < RETIRED_COPIES_MAX) return undefined;
   return refuse(
@@ -172,9 +193,13 @@ export function planMove(
   options: MoveOptions = {},
 ): Checked<SetPlan> {
   const found = findOrBuildSet(context, selector, options.to);
-  const moving = found.ok
-    ? (checkIdle(found.value) ?? beginMove(context, found.value, options))
-    : found;
+  if (!found.ok) return found;
+
+  const set = found.value;
+  const joined = planJoin(set, (one) => one.kind === "move" && isBoundFor(one, options.to));
+  if (joined !== undefined) return joined;
+
+  const moving = checkIdle(set) ?? beginMove(context, set, options);
   return moving.ok ? toPlan(moving.value) : moving;
 }
 
@@ -241,7 +266,8 @@ export function beginMove(
   const { view, newId } = context;
   const { owner, standby, volumes } = set;
   const fault = findOwnerFault(view, set);
-  const remedy = standby?.snapshot ? `\nRun: skein volume promote ${volumes[0]}` : "";
+  const canPromote = standby?.snapshot ?? findStandIn(view, set);
+  const remedy = canPromote ? `\nRun: skein volume promote ${volumes[0]}` : "";
   if (fault !== undefined) return refuse(`volume ${volumes[0]} cannot move: ${fault}${remedy}`);
   if (options.to === owner?.nodeId)
     return refuse(`volume ${volumes[0]} is already on ${owner?.nodeName}`);
@@ -283,17 +309,6 @@ export function planCancel(context: SetContext, selector: SetSelector): Checked<
   );
 }
 
-/** Adds the user's word that the owner is off to an operation of this kind that waits for it. */
-function planOwnerOff(
-  set: VolumeSet,
-  kind: "promote" | "restore",
-  isOwnerOff: boolean | undefined,
-) {
-  const { operation } = set;
-  if (!isOwnerOff || operation?.kind !== kind || operation.phase !== "fencing") return undefined;
-  return toPlan({ ...set, operation: { ...operation, isOwnerOff } });
-}
-
 export interface PromoteOptions {
   readonly isOwnerOff?: boolean | undefined;
   /** A retired copy, in place of the standby. */
@@ -316,8 +331,12 @@ function isPromotable({ discard, discardFailure, standby, isNewer }: RetiredCopy
   return isNewer === true;
 }
 
-function findSnapshotHolder(set: VolumeSet, copyId: string | undefined): Checked<Standby> {
-  const wanted = copyId ?? set.standby?.id;
+function findSnapshotHolder(
+  view: ClusterView,
+  set: VolumeSet,
+  copyId: string | undefined,
+): Checked<Standby> {
+  const wanted = copyId ?? findStandIn(view, set)?.id ?? set.standby?.id;
   if (set.standby?.snapshot && set.standby.id === wanted) return ok(set.standby);
 
   const retired = set.retired.filter(isPromotable);
@@ -329,10 +348,19 @@ function findSnapshotHolder(set: VolumeSet, copyId: string | undefined): Checked
   }
 
   const [name] = set.volumes;
-  const older = retired.at(-1)?.id;
-  const remedy = older ? `promote ${name} --copy ${older}` : `restore ${name} --at now`;
+  const older = retired.at(-1);
+  const remedy = older
+    ? `To use the old copy on ${older.nodeName}: skein volume promote ${name} --copy ${older.id}`
+    : `Run: skein volume restore ${name} --at now`;
   const what = copyId === undefined ? "no standby" : `no copy ${copyId}`;
-  return refuse(`volume ${name} has ${what} with a snapshot\nRun: skein volume ${remedy}`);
+  return refuse(`volume ${name} has ${what} with a snapshot\n${remedy}`);
+}
+
+/** Whether a promotion that names no copy would have chosen this: the standby, or its stand-in. */
+function isDefaultTarget(set: VolumeSet, target: Standby | undefined): boolean {
+  const { retired, lastOperation } = set;
+  const isRetired = retired.some(({ id }) => id === target?.id) || !target?.snapshot;
+  return !isRetired || target?.id === lastOperation?.id;
 }
 
 export function planPromote(
@@ -343,9 +371,12 @@ export function planPromote(
   const found = findVolumeSet(context.view, selector);
   if (!found.ok) return found;
   const set = found.value;
-  const early = planOwnerOff(set, "promote", options.isOwnerOff) ?? checkIdle(set);
-  if (early !== undefined) return early;
   const { copyId } = options;
+  const isSame = ({ kind, target }: VolumeOperation): boolean =>
+    kind === "promote" && (copyId ? copyId === target?.id : isDefaultTarget(set, target));
+  const early = planJoin(set, isSame, options.isOwnerOff) ?? checkIdle(set);
+  if (early !== undefined) return early;
+
   if (
     context.view.volumeSets
       .list()
@@ -357,7 +388,7 @@ export function planPromote(
       `skein volume restore --replace ${name} FILE`;
     return refuse(`copy ${copyId} belongs to another set by now\nRun: ${run}`);
   }
-  const holder = findSnapshotHolder(set, copyId);
+  const holder = findSnapshotHolder(context.view, set, copyId);
   if (!holder.ok) return holder;
   const target = holder.value;
   const node = findTarget(context, set, { to: target.nodeId }, true);
@@ -407,18 +438,29 @@ export function planRestore(
   const found = findVolumeSet(context.view, selector);
   if (!found.ok) return found;
 
+  const { source, to: nodeId, isOwnerOff } = options;
+  const isSame = (operation: VolumeOperation): boolean =>
+    isSameSource(operation.source, source) && isBoundFor(operation, nodeId);
+  const isRenamed = source.volumes.some(({ from, to }) => from !== to);
+  for (const set of isRenamed ? context.view.volumeSets.list() : [found.value]) {
+    const joined = planJoin(set, isSame, isOwnerOff);
+    if (joined !== undefined) return joined;
+  }
+
   // A restore under other names leaves this set alone, so the set may be busy.
-  if (options.source.volumes.some(({ from, to }) => from !== to)) {
-    const named = buildNamedSet(context, options.source);
+  if (isRenamed) {
+    const named = buildNamedSet(context, source);
     return named.ok ? beginRestore(context, named.value, options) : named;
   }
 
-  // The user repeats a waiting restore to say that the owner is off.
-  const set = found.value;
-  const confirmed = planOwnerOff(set, "restore", options.isOwnerOff);
-  if (confirmed !== undefined) return confirmed;
+  return checkIdle(found.value) ?? beginRestore(context, found.value, options);
+}
 
-  return checkIdle(set) ?? beginRestore(context, set, options);
+/** The operation has left out volumes that are no longer in the set. */
+function isSameSource(running: RestoreSource | undefined, wanted: RestoreSource): boolean {
+  if (running?.repository !== wanted.repository || running.snapshotId !== wanted.snapshotId)
+    return false;
+  return running.volumes.every((one) => wanted.volumes.some((other) => isDeepEqual(one, other)));
 }
 
 function beginRestore(

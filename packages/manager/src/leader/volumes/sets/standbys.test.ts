@@ -97,6 +97,43 @@ describe("an unused standby (S5)", () => {
   });
 });
 
+describe("a volume that has just moved to its standby's node", () => {
+  function moved(phase?: string): SetCluster {
+    const cluster = withStandby().pass(MINUTE);
+    cluster.ask(planMove(cluster.context, DATA));
+    cluster.work(() => cluster.phase() === "installing").finish("install");
+    return cluster.work(() => cluster.phase() === phase);
+  }
+  const promote = (cluster: SetCluster) =>
+    cluster.ask(planPromote(cluster.context, DATA, { isOwnerOff: true }));
+
+  for (const phase of ["starting", undefined]) {
+    it(`is promoted to the files that the move left, ${phase ?? "after the move"}`, () => {
+      const cluster = moved(phase);
+      const old = cluster.set().retired[0]?.volumes;
+      cluster.down("w2");
+      expect(list(cluster).recovery[0]?.source).to.contain("the files that the move left on w1");
+
+      expect([promote(cluster), promote(cluster)]).to.deep.equal([undefined, undefined]);
+      expect(cluster.work().where("db")).to.equal("w1");
+      expect(cluster.set().directories).to.deep.equal(old);
+    });
+  }
+
+  it("is promoted to its new standby once that has a snapshot", () => {
+    const cluster = moved().work();
+    promote(cluster);
+    expect(cluster.set().operation?.target?.id).to.equal(cluster.set().standby?.id);
+  });
+
+  it("is not promoted to files that a promotion gave up", () => {
+    const cluster = withStandby();
+    promote(cluster);
+    cluster.work(() => cluster.phase() === undefined);
+    expect(promote(cluster)).to.contain("has no standby with a snapshot");
+  });
+});
+
 describe("the rank of a standby's node", () => {
   const healthy: StandbyCandidate = {
     isOwner: false,

@@ -21,6 +21,7 @@ import {
   getBackoffMs,
   interruptJobs,
   isPlaceReady,
+  type Place,
   patchRow,
   requestCapture,
   retireStandby,
@@ -67,6 +68,22 @@ export function toReportedSet(view: ClusterView, stored: VolumeSet): VolumeSet {
   const set = discardReleased(view, stored, stored.updatedAt);
   if (isSetScheduled(view, set)) return set;
   return retireStandbys(set, set.standby?.snapshot?.takenAt ?? set.updatedAt, "keep");
+}
+
+/**
+ * A move to the standby's node uses that standby up, and its successor needs a whole copy. Until it
+ * has one, a promotion uses the files that the move left, which are newer than any snapshot was.
+ */
+export function findStandIn(view: ClusterView, set: VolumeSet): RetiredCopy | undefined {
+  const move = set.operation ?? set.lastOperation;
+  if (move?.kind !== "move" || set.standby?.snapshot || !isSetScheduled(view, set))
+    return undefined;
+
+  // The switch gave that copy the move's ID.
+  const copy = set.retired.find(({ id }) => id === move.id);
+  if (copy === undefined || copy.discard || copy.discardFailure) return undefined;
+  const isOutdated = (set.offsite?.takenAt ?? 0) > copy.retiredAt;
+  return isOutdated || isRetiredCopyInUse(view, copy) ? undefined : copy;
 }
 
 function replaceNextStandby(set: VolumeSet, wall: number, nextStandby?: Standby): VolumeSet {
@@ -131,8 +148,12 @@ function rankStandbyNode(
 }
 
 /** Why a promotion would be refused, with the remedy on a second line. */
-export function explainUnpromotable(view: ClusterView, set: VolumeSet): string | undefined {
-  const node = set.standby && view.nodes.get(set.standby.nodeId);
+export function explainUnpromotable(
+  view: ClusterView,
+  set: VolumeSet,
+  place: Place | undefined = set.standby,
+): string | undefined {
+  const node = place && view.nodes.get(place.nodeId);
   if (node === undefined || node.id === set.owner?.nodeId) return undefined;
   return explainBarred(view, set, node);
 }

@@ -118,6 +118,7 @@ function listAsRetired(
   { view, wall, newId }: SetContext,
   set: VolumeSet,
   rows: readonly VolumeCopy[],
+  id?: string,
 ): readonly RetiredCopy[] {
   const node = rows[0] && view.nodes.get(rows[0].nodeId);
   const listed = set.retired.flatMap(({ volumes }) => volumes.map(({ identity }) => identity));
@@ -125,7 +126,7 @@ function listAsRetired(
     ({ identity }) => !listed.includes(identity),
   );
   return node && volumes.length > 0
-    ? [{ id: newId(), ...toPlace(node), retiredAt: wall, volumes }]
+    ? [{ id: id ?? newId(), ...toPlace(node), retiredAt: wall, volumes }]
     : [];
 }
 
@@ -173,7 +174,8 @@ export function planSwitch(
     directories,
     retired: [
       set.retired,
-      listAsRetired(context, set, left),
+      // `findStandIn` knows it by this ID.
+      listAsRetired(context, set, left, operation.id),
       listAsRetired(context, before, displaced),
     ].flat(),
     drainFailures: undefined,
