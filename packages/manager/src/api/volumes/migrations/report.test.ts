@@ -110,6 +110,23 @@ describe("the migrations that a snapshot lacks", () => {
     expect(shop.summarize()).to.equal("migrate 2 ran; again migrate; to 1");
   });
 
+  it("leave out a run on a lost node once a forced one is in the snapshot", () => {
+    const shop = saved().release(2, "running");
+    shop.down("w1");
+    shop.join("w2");
+    const { id: serviceId, version, spec } = shop.named("migrate");
+    const forced = { ...spec, task: { ...spec.task, forceUpdate: 1 } };
+    const labels = { ...spec.labels, "skein.depends_on": "" };
+    const update = { serviceId, version, spec: { ...forced, labels }, rollback: false };
+    shop.apply({ kind: "update-service", ...update });
+    shop.wait();
+    const [lost, last] = shop.running("migrate");
+    expect([lost?.nodeId, last?.nodeId]).to.deep.equal(["w1", "w2"]);
+    shop.report(last?.id ?? expect.fail("no task"), { state: "complete", at: shop.context.wall });
+    shop.wait();
+    expect(shop.snapshot().summarize()).to.equal("");
+  });
+
   it("include one in doubt, which does not take the rollback further", () => {
     const shop = new Shop().release(1, "running").snapshot();
     shop.finish("migrate");

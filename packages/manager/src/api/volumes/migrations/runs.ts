@@ -51,7 +51,11 @@ export function listRuns(
 
 type Run = Omit<MigrationRun, "revision">;
 
-function readRun(tasks: readonly Task[]): Run {
+function readRun(all: readonly Task[]): Run {
+  // The task of an earlier run stays listed as running while its node is down.
+  const latest = all.reduce((last, { iteration = 0 }) => Math.max(last, iteration), 0);
+  const tasks = all.filter(({ iteration = 0 }) => iteration === latest);
+
   const startedAt = tasks.map(getStartTime).reduce((a, b) => Math.min(a, b));
   if (tasks.some(({ status }) => !isTerminal(status.state)))
     return { state: "running", startedAt, endedBy: Number.POSITIVE_INFINITY };
