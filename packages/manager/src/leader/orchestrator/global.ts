@@ -13,6 +13,7 @@ import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import type { FillSlotItem } from "./fill-item.ts";
+import { findDrainMigration, findMigrationPollTime } from "./migrations.ts";
 import { findIneligibleSlots, findNodesWithoutSlot } from "./node-slots.ts";
 import { listSlotStates } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
@@ -20,21 +21,18 @@ import { createServiceCache, decideChangedServices } from "./unchanged-services.
 const cache = createServiceCache();
 
 export function reconcileGlobal(context: ControllerContext): ControllerDecision {
-  return decideChangedServices(cache, context, (service) => ({
-    commands: decideService(context, service),
-  }));
+  return decideChangedServices(cache, context, (service) => decideService(context, service));
 }
 
-function decideService(context: ControllerContext, service: Service): readonly Command[] {
-  const { view } = context;
+function decideService(context: ControllerContext, service: Service): ControllerDecision {
+  const { view, now } = context;
   const { id: serviceId, spec, removed } = service;
-  if (spec.mode.kind !== "global" || removed === true) return [];
+  if (spec.mode.kind !== "global" || removed === true) return { commands: [] };
   const states = listSlotStates(view, service);
-  const unfit = findIneligibleSlots(view, service, states).map(({ slot }) => ({
-    slot: slot.slot,
-    generation: slot.generation,
-  }));
-  return [
+  const unfit = findIneligibleSlots(view, service, states)
+    .filter(({ task }) => !findDrainMigration(view, task, now)) // J6
+    .map(({ slot }) => ({ slot: slot.slot, generation: slot.generation }));
+  const commands: readonly Command[] = [
     ...batchCommands(unfit, (items) => ({ kind: "remove-slots", serviceId, items })),
     ...batchCommands(newSlots(context, service), (items) => ({
       kind: "fill-slots",
@@ -42,6 +40,7 @@ function decideService(context: ControllerContext, service: Service): readonly C
       items,
     })),
   ];
+  return { commands, ...findMigrationPollTime(view, service, now) };
 }
 
 function newSlots({ view, newId }: ControllerContext, service: Service): readonly FillSlotItem[] {

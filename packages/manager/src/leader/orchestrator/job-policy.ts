@@ -23,14 +23,27 @@ export function getDefaultRetries({ mode, labels }: ServiceSpec): number | undef
   return isLimited ? SCHEDULED_RETRIES_DEFAULT : undefined;
 }
 
+/** A job without a schedule that depends on other services, as a migration does on its database. */
+export function isMigration({ job, spec }: Service): boolean {
+  const isUnscheduledJob = job !== undefined && getJobSchedule(spec.mode) === undefined;
+  return isUnscheduledJob && "skein.depends_on" in spec.labels;
+}
+
 /**
  * True for a job's task whose program may be running. Its node's reports lag, so that begins with
  * the assignment. A worker that announced its shutdown has stopped its tasks.
  */
-function hasStarted(view: ClusterView, { iteration, nodeId, desired, status }: Task): boolean {
+function hasStarted(view: ClusterView, task: Task): boolean {
+  const { iteration, nodeId, desired, status } = task;
   if (iteration === undefined || desired !== "running" || isTerminal(status.state)) return false;
   const node = nodeId === undefined ? undefined : view.nodes.get(nodeId);
-  if (node === undefined || node.spec.availability === "drain") return false;
+  if (node === undefined) return false;
+
+  // A drain stops every job but a migration (J6), and ends the wait for a node that is down.
+  if (node.spec.availability === "drain") {
+    const service = view.services.get(task.serviceId);
+    return node.status.state !== "down" && service !== undefined && isMigration(service);
+  }
   return node.status.state !== "down" || node.status.cause !== "stopped";
 }
 

@@ -18,7 +18,7 @@ import { taskId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { isTerminal } from "@skein/common/model/task-state";
-import { addStoreTime, type StoreTime } from "@skein/common/time";
+import { addStoreTime } from "@skein/common/time";
 import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
@@ -27,6 +27,7 @@ import { isStoppedLocally, LOCAL_STOP_REASON } from "../scheduler/local-stop.ts"
 import { findPreOutageTask } from "./fallback.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
+import { findMigrationPollTime } from "./migrations.ts";
 import type { SlotDecision } from "./slot-decision.ts";
 import { decideSlot, getNodeWaitDeadline, getRejectedRetryTime } from "./slot-decision.ts";
 import {
@@ -52,9 +53,9 @@ function decideService(context: ControllerContext, service: Service): Controller
   const ends: SetDesiredStateItem[] = [];
   const items: FillSlotItem[] = [];
   const limits = new SuspicionLimits(context, service);
-  let again: StoreTime | undefined;
+  let { again } = findMigrationPollTime(view, service, now);
   for (const state of listSlotStates(view, service)) {
-    const decision = decideSlot(view, state);
+    const decision = decideSlot(view, state, now);
     if (decision.kind === "keep") continue;
     const wait =
       getRejectedRetryTime(state, decision) ??

@@ -14,6 +14,7 @@ import { taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDependencyWait } from "../scheduler/dependencies.ts";
+import { explainMigrationStartWait } from "../scheduler/migrations.ts";
 import {
   listAwaitedJobTasks,
   listUnmetDependencies,
@@ -64,6 +65,11 @@ function decideCurrent(context: Context, service: Service): SpecRollout {
       return { ...rollout, state: followDependencies(context, unmet), cause: "dependency", reason };
     }
   }
+
+  // That wait ends by itself, and must not fail the migration's deployment.
+  const wait = rollout.cause === "no-node" ? explainMigrationStartWait(view, service) : undefined;
+  if (wait) return { ...rollout, state: "progressing", cause: "dependency", reason: wait };
+
   if (now <= until) return rollout;
   return { cause: "slow-start", reason: "a task takes too long to start", ...rollout, ...BLOCKED };
 }

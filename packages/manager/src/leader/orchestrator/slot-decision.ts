@@ -11,6 +11,7 @@ import { listOwnCopies } from "../../store/volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../store/volumes/policy.ts";
 import { findMovingSet } from "../volumes/sets/holds.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
+import { findDrainMigration } from "./migrations.ts";
 import { mayOverlap } from "./overlap.ts";
 import {
   getRestartCondition,
@@ -44,7 +45,11 @@ export type SlotDecision =
 
 const KEEP: SlotDecision = { kind: "keep" };
 
-export function decideSlot(view: ClusterView, { slot, task, others }: SlotState): SlotDecision {
+export function decideSlot(
+  view: ClusterView,
+  { slot, task, others }: SlotState,
+  now: StoreTime = view.time,
+): SlotDecision {
   const service = view.services.get(slot.serviceId);
   // A replacement would run the old version of a job that was rolled back.
   if (service?.job?.restored === true) return KEEP;
@@ -72,12 +77,12 @@ export function decideSlot(view: ClusterView, { slot, task, others }: SlotState)
     return { kind: "replace", reason: slot.reason ?? "task was stopped" };
   }
   // A slot of a global service has no other node to go to (global.ts).
-  const loss = slot.pinnedTo === undefined ? decideByNode(view, task) : undefined;
+  const loss = slot.pinnedTo === undefined ? decideByNode(view, task, now) : undefined;
   return loss ?? (isFailing ? decideUnhealthy(view, task) : KEEP);
 }
 
 /** Returns undefined if the task can stay on its node. */
-function decideByNode(view: ClusterView, task: Task): SlotDecision | undefined {
+function decideByNode(view: ClusterView, task: Task, now: StoreTime): SlotDecision | undefined {
   if (task.nodeId === undefined) return undefined;
   const restarts = getRestartCondition(task) !== "none";
   const node = view.nodes.get(task.nodeId);
@@ -92,6 +97,7 @@ function decideByNode(view: ClusterView, task: Task): SlotDecision | undefined {
   }
   // A move stops the task itself, once its data has been copied.
   if (node.spec.availability !== "drain" || findMovingSet(view, task)) return undefined;
+  if (findDrainMigration(view, task, now)) return undefined; // J6
   const reason = `node ${name} is drained`;
   if (!restarts) return { kind: "stop", reason };
   const startFirst = (isServing(task) || isUnhealthy(task)) && mayOverlap(view, task, "move");

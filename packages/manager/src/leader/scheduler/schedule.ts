@@ -30,6 +30,7 @@ import { explainSetHold } from "../volumes/sets/holds.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
 import { explainDependencyWait } from "./dependencies.ts";
 import { awaitsLocalNode } from "./local-stop.ts";
+import { explainMigrationStartWait } from "./migrations.ts";
 import { getNodeLoadCache } from "./node-cache.ts";
 import { isTaskActive } from "./node-info.ts";
 import { getPlacementSpec } from "./pipeline.ts";
@@ -56,11 +57,13 @@ export function scheduleTasks(context: ControllerContext): ControllerDecision {
     for (const group of groupTasks(context, chunk)) {
       const remaining = SCHEDULE_TASKS_MAX - placements.length;
       if (remaining === 0) break;
+      const service = context.view.services.get(group.first.serviceId);
       const reason =
         explainRehearsalWait(context.view, group.first) ??
-        explainDependencyWait(context.view, context.view.services.get(group.first.serviceId)) ??
+        explainDependencyWait(context.view, service) ??
         explainSingletonWait(context.view, group.first) ??
-        explainHandoverWait(context.view, group.first);
+        explainHandoverWait(context.view, group.first) ??
+        explainMigrationStartWait(context.view, service);
       if (reason !== undefined) {
         waiting.push(...explained(group.tasks, reason));
         continue;

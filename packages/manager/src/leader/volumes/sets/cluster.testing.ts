@@ -44,7 +44,7 @@ export class SetCluster extends VolumeCluster {
       kind: "describe-node",
       nodeId: id,
       session,
-      description: { ...description, namespaces },
+      description: { ...description, namespaces, hostKey: name },
     });
   }
   up(name: string): void {

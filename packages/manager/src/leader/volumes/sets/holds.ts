@@ -5,10 +5,12 @@
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../../store/view.ts";
 import { listTaskVolumes } from "../../../store/volumes/mounts.ts";
+import { findDependentMigration } from "../../orchestrator/migrations.ts";
 import { isSetLabeled } from "./coverage.ts";
-import { doesTaskUseSet, findSetOfCopy, listSetServices } from "./members.ts";
+import { doesTaskUseSet, findSetOfCopy, listSetServices, listSetTasks } from "./members.ts";
 import { toShortText } from "./rows.ts";
 
 /** Failed moves after which a drain stops the tasks, as it does without a standby. */
@@ -87,6 +89,17 @@ export function isMovedByDrain(view: ClusterView, set: VolumeSet): boolean {
   const hasStandby = set.standby !== undefined && isSetLabeled(view, set);
   // Without a standby the default is `wait`, because a reboot should not copy a whole volume.
   return hasStandby || labels.some((one) => one["skein.placement.drain"] === "move");
+}
+
+/** A running migration that needs one of the set's tasks. */
+export function findSetMigration(
+  view: ClusterView,
+  set: VolumeSet,
+  now: StoreTime,
+): Service | undefined {
+  return listSetTasks(view, set).flatMap(
+    (task) => findDependentMigration(view, task, now) ?? [],
+  )[0];
 }
 
 /** The set whose move, and not the drain itself, stops this task. */

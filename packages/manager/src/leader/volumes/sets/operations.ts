@@ -14,9 +14,10 @@ import type { ControllerContext } from "../../../store/decision.ts";
 import { resolveDrainTimeoutMs } from "../../../store/drain-timeout.ts";
 import { nodeName } from "../../../store/node-name.ts";
 import { resolveStopGraceMs } from "../../../store/task-version.ts";
-import type { ClusterView } from "../../../store/view.ts";
+import { describeMigrationWait } from "../../orchestrator/migrations.ts";
 import { isServing, isTaskWanted } from "../../orchestrator/slot-state.ts";
 import { findOwnerFault } from "./attempts.ts";
+import { findSetMigration } from "./holds.ts";
 import {
   explainUnsupportedCopy,
   findDirectory,
@@ -243,7 +244,7 @@ function stepCopying(state: State, node: Node): SetStep {
   if (unfit !== undefined) return fail(state, unfit);
   if (kind === "restore")
     return enter(state, isPlaceReady(context.view, set.owner) ? "stopping" : "fencing");
-  const obstacle = findStopObstacle(context.view, set);
+  const obstacle = findStopObstacle(context, set);
   if (obstacle !== undefined) return wait(state, obstacle);
   const isShort = context.wall - (round?.startedAt ?? 0) <= ROUND_SHORT_MS;
   const isLast = (round?.number ?? 0) >= ROUNDS_MAX && waitingFor === undefined;
@@ -252,9 +253,13 @@ function stepCopying(state: State, node: Node): SetStep {
 }
 
 /** What a move lets finish before it stops the tasks. */
-function findStopObstacle(view: ClusterView, set: VolumeSet): string | undefined {
+function findStopObstacle({ view, now }: ControllerContext, set: VolumeSet): string | undefined {
+  const migration = findSetMigration(view, set, now);
+  if (migration !== undefined) return describeMigrationWait(migration); // J6
+
   const job = listSetTasks(view, set).find(({ iteration }) => iteration !== undefined);
   if (job !== undefined) return `job ${job.serviceName} to finish`;
+
   // An update whose task has no node may be waiting for this very move.
   if (listSlotTasks(view, set).some(({ nodeId }) => nodeId === undefined)) return undefined;
   const updated = listSetServices(view, set).find(({ updateStatus }) =>
