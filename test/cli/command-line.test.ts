@@ -59,6 +59,7 @@ describe("a command line", function () {
       reason: /unknown option '--env'\nUse --env-add <NAME=value>\.$/,
     },
     { args: ["node", "update", "--availability", "gone", "x"], reason: /active, pause, drain/ },
+    { args: ["node", "update", "--wait", "x"], reason: /--wait needs --availability drain/ },
     { args: ["status", "extra"], reason: /too many arguments/ },
   ];
   for (const { args, reason } of misused) {

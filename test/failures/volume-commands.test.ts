@@ -1,6 +1,7 @@
 /** The commands for a volume with a standby, as a user runs them. */
 import { execFileSync } from "node:child_process";
 import { fieldAt, listAt } from "@skein/cli/api/json-path";
+import type { ListedRetiredCopy } from "@skein/cli/commands/resource/volume-set-text";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
@@ -51,6 +52,44 @@ describe("a running service whose volume has a standby", function commands() {
     expect(String(execFileSync("tar", ["-xOf", file, "_data/log"]))).to.equal("one\ntwo\n");
     expect((await runPrinted(err, /skein volume (discard .*)/)).code).to.equal(0);
     expect((await attempt("ls")).out).not.to.contain("retired");
+  });
+
+  it("leaves a drained node once a hung migration is stopped, as --wait reports", async () => {
+    await awaitStandby();
+    const { owner, standby } = await findSet();
+    const job = ["--mode=replicated-job", "--label=skein.depends_on=db=service_started"];
+    await cluster().skein("run", "-d", "--name=migrate", ...job, "--", "sleep", "999");
+    await until(
+      30_000,
+      "migrate runs",
+      async () => fieldAt((await cluster().tasks("migrate"))[0], "Status", "State") === "running",
+    );
+
+    const update = ["node", "update", "--availability=drain", owner.node];
+    const stop = "to stop it: skein service update --force migrate";
+    expect((await cluster().attempt(...update)).err).to.contain(stop);
+
+    const drain = cluster().attempt(...update, "--wait");
+    await until(30_000, "the move waits", async () => (await findSet()).operation?.waitingFor);
+    const listed = await cluster().attempt("node", "ps", owner.node);
+    expect(listed.err).to.contain(`volume data is moving to ${standby.node}`).and.contain(stop);
+    expect(listed.out)
+      .to.match(/db\.1 .* Running +Running/)
+      .and.not.contain("moving");
+
+    await cluster().skein("service", "update", "-d", "--force", "migrate");
+    const { code, out, err } = await drain;
+    expect(code, out + err).to.equal(0);
+    expect(out).to.contain(`Node ${owner.node} is drained. It can be stopped.`);
+    expect(err).to.contain(stop);
+    expect(await findSet())
+      .to.nested.include({ "owner.node": standby.node })
+      .and.not.have.property("operation");
+
+    await cluster().skein("node", "update", "--availability=active", owner.node);
+    await cluster().skein("service", "rm", "migrate");
+    const { id } = (await findSet()).retired.find(({ isStandby }: ListedRetiredCopy) => !isStandby);
+    await cluster().skein("volume", "discard", "data", "--copy", id, "--yes");
   });
 
   it("keeps a standby that loses its label, until the listed command deletes it", async () => {

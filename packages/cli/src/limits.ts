@@ -39,3 +39,6 @@ export const YAML_DEPTH_MAX = 500;
 
 /** Timeout of a request that a command can do without: shell completion, the server's version. */
 export const OPTIONAL_REQUEST_MS = 3000;
+
+/** The wait for a drain that makes no progress. A task may wait 10 minutes for its replacement. */
+export const DRAIN_STALL_MS = 900_000;

@@ -76,6 +76,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "GET /skein/v1/timeline": [200, { query: "object=web" }],
   "GET /skein/v1/at/{id}": [200, { id: "services", query: "time=NOW" }],
   "POST /skein/v1/rebalance": [200],
+  "GET /skein/v1/nodes/{id}/drain": [200, node],
   "GET /skein/v1/volumes": [200],
   "POST /skein/v1/volumes/{id}/retire": [404, { ...missing, query: "node=missing" }],
   "GET /skein/v1/volume-sets": [200, local],

@@ -56,6 +56,7 @@ export const READ_ONLY_ENDPOINTS: ReadonlySet<string> = new Set<Endpoint>([
   "GET /skein/v1/services/{id}/deleted-tasks",
   "GET /skein/v1/timeline",
   "GET /skein/v1/at/{id}",
+  "GET /skein/v1/nodes/{id}/drain",
   "GET /skein/v1/volumes",
   "GET /skein/v1/volume-sets",
   "GET /skein/v1/volumes/{id}/history",

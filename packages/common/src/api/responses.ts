@@ -10,6 +10,7 @@ import { backupScheduleResponseSchema } from "../model/backup-schedule.ts";
 import { registrySettingsSchema } from "../model/image.ts";
 import { offsiteResponseSchema } from "../model/offsite.ts";
 import type { Decoded } from "../schema.ts";
+import { drainReportSchema } from "./drain-response.ts";
 import * as engine from "./engine-responses.ts";
 import { gossipResponseSchema } from "./gossip-response.ts";
 import { liveTrafficSchema } from "./live.ts";
@@ -67,6 +68,7 @@ export const RESPONSE_SCHEMAS = {
   "GET /skein/v1/at/services": v.array(engine.apiServiceSchema),
   "GET /skein/v1/at/tasks": v.array(engine.apiTaskSchema),
   "POST /skein/v1/rebalance": skein.rebalanceResponseSchema,
+  "GET /skein/v1/nodes/{id}/drain": drainReportSchema,
   "GET /skein/v1/volumes": volumeListSchema,
   "GET /skein/v1/volume-sets": sets.volumeSetListSchema,
   "GET /skein/v1/migrations": sets.migrationReportSchema,

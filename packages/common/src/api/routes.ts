@@ -53,6 +53,7 @@ const TABLE = [
   ["GET", "/skein/v1/timeline", "skein-timeline", "cluster"],
   ["GET", "/skein/v1/at/{id}", "skein-at", "cluster"],
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],
+  ["GET", "/skein/v1/nodes/{id}/drain", "node-drain", "cluster"],
   ["GET", "/skein/v1/volumes", "volume-copy-list", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/retire", "volume-copy-retire", "cluster"],
   ["GET", "/skein/v1/volume-sets", "volume-set-list", "cluster"],

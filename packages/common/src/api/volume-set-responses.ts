@@ -19,7 +19,7 @@ const attemptsSchema = v.object({
   error: optionalText,
 });
 
-const listedSetSchema = v.object({
+export const listedSetSchema = v.object({
   id: v.string(),
   volumes: names,
   slots: names,

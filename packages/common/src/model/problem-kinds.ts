@@ -21,6 +21,7 @@ export const PROBLEM_SEVERITIES = {
   "node-down": "critical",
   "node-copied": "critical",
   "node-degraded": "warning",
+  "drain-waiting": "warning",
   "path-dead": "critical",
   "firewall-blocking": "critical",
   "out-of-memory": "critical",

@@ -25,7 +25,7 @@ export const GUESSES: Readonly<Record<string, string>> = {
   "(service |node |stack |network |volume |secret |config |image )?(delete|remove)":
     "Run: skein $1rm NAME",
   "(service |node )?(describe|show)": "Run: skein explain NAME",
-  "(node )?drain": "Run: skein node update --availability drain NODE",
+  "(node )?drain": "Run: skein node update --availability drain --wait NODE",
   "(node )?cordon": "Run: skein node update --availability pause NODE",
   "(node )?uncordon": "Run: skein node update --availability active NODE",
   "rollout undo|undo": "Run: skein rollback SERVICE",

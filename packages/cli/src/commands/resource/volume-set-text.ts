@@ -32,7 +32,7 @@ export function formatCopyId({ id }: { readonly id: string }): string {
   return id.slice(0, 12);
 }
 
-export function describeProgress({ progress }: ListedSet): string {
+export function describeProgress({ progress }: Pick<ListedSet, "progress">): string {
   const job = progress.find(({ bytes }) => bytes > 0);
   if (job === undefined) return "";
   return `: ${formatSize(job.bytes)}${job.total ? ` of ${formatSize(job.total)}` : ""}`;

@@ -174,8 +174,13 @@ export async function watchSet(
   let [shown, aliveAt] = ["", performance.now()];
   try {
     for (let text = describe(set); set && text !== undefined; text = set && describe(set)) {
+      // A terminal's progress line would cut off how to end a wait.
+      const isPrinted = !process.stderr.isTTY || set.operation?.waitingFor !== undefined;
+      if (text !== shown && isPrinted && !isQuiet) {
+        line.done();
+        printNotice(`${op.volume}: ${text}`);
+      }
       line.update(`${op.volume}: ${text}${describeProgress(set)}`);
-      if (text !== shown && !process.stderr.isTTY && !isQuiet) printNotice(`${op.volume}: ${text}`);
       await sleep(SET_POLL_MS);
       const listed = await tryCallRoute(op.api, "GET /skein/v1/volume-sets");
       if (listed.ok) set = listed.value.sets.find(({ id }) => id === first.id);

@@ -51,9 +51,10 @@ export async function printTasksByOwner(
   noun: "service" | "node",
   names: readonly string[],
   flags: ListFlags,
+  connected?: ApiClient,
 ): Promise<void> {
   const what = `list the tasks of ${names.join(", ")}`;
-  const api = await connectApi(flags, what);
+  const api = connected ?? (await connectApi(flags, what));
   const filters: string[] = [];
   for (const name of names) {
     for (const id of noun === "service" ? await expandStack(api, name, what) : [name]) {

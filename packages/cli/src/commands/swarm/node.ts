@@ -34,12 +34,19 @@ import {
   printTable,
 } from "../shared/target.ts";
 import { addListFlags, type ListFlags, printTasksByOwner } from "../shared/tasks.ts";
+import {
+  getDrainExitCode,
+  printDrainReport,
+  printPendingDrainItems,
+  waitForDrain,
+} from "./node-drain.ts";
 
 interface UpdateFlags extends GlobalFlags {
   readonly availability?: string;
   readonly role?: string;
   readonly labelAdd?: readonly string[];
   readonly labelRm?: readonly string[];
+  readonly wait?: boolean;
 }
 
 type RemoveFlags = GlobalFlags & { readonly force?: boolean };
@@ -49,19 +56,7 @@ const STATES = ["active", "pause", "drain"];
 export function addNodeCommands(program: SkeinCommand): void {
   const node = program.subcommand("node", "Manage nodes");
   addShow(node);
-  node
-    .subcommand("update <node>", "Update the availability, labels or role of a node")
-    .addOption(
-      new Option("--availability <state>", "Availability of the node for tasks").choices(STATES),
-    )
-    .addOption(new Option("--role <role>", "Role of the node").choices(["manager", "worker"]))
-    .option("--label-add <label>", "Add or update a node label (key=value)", collectValues)
-    .option("--label-rm <key>", "Remove a node label", collectValues)
-    .examples(
-      "skein node update --availability drain worker-1",
-      "skein node update --label-add zone=a worker-2",
-    )
-    .run(update);
+  addUpdate(node);
   addRole(node, "promote", "manager");
   addRole(node, "demote", "worker");
   node
@@ -69,6 +64,27 @@ export function addNodeCommands(program: SkeinCommand): void {
     .option("--force", "Remove the node even if it is not down, or is a manager")
     .examples("skein node rm worker-3")
     .run(remove);
+}
+
+function addUpdate(node: SkeinCommand): void {
+  const command: SkeinCommand = node
+    .subcommand("update <node>", "Update the availability, labels or role of a node")
+    .addOption(
+      new Option("--availability <state>", "Availability of the node for tasks").choices(STATES),
+    )
+    .addOption(new Option("--role <role>", "Role of the node").choices(["manager", "worker"]))
+    .option("--label-add <label>", "Add or update a node label (key=value)", collectValues)
+    .option("--label-rm <key>", "Remove a node label", collectValues)
+    .option("--wait", "Wait for the drain, and say whether the machine can be switched off")
+    .examples(
+      "skein node update --availability drain --wait worker-1",
+      "skein node update --label-add zone=a worker-2",
+    );
+  command.run((name: string, flags: UpdateFlags) => {
+    const isDrain = flags.availability === "drain";
+    if (flags.wait === true && !isDrain) command.error("--wait needs --availability drain");
+    return update(name, flags);
+  });
 }
 
 function addRole(node: SkeinCommand, verb: "promote" | "demote", role: "manager" | "worker"): void {
@@ -131,7 +147,16 @@ function addShow(node: SkeinCommand): void {
   addListFlags(node.subcommand("ps <node...>", "List the tasks of nodes"))
     .option("--no-trunc", "Do not truncate IDs")
     .examples("skein node ps worker-1")
-    .run((names: string[], flags: ListFlags) => printTasksByOwner("node", names, flags));
+    .run(listNodeTasks);
+}
+
+/** What still moves goes to stderr, because scripts read the table. */
+async function listNodeTasks(names: readonly string[], flags: ListFlags): Promise<void> {
+  const api = await connectApi(flags, `list the tasks of ${names.join(", ")}`);
+  await printTasksByOwner("node", names, flags, api);
+  if (flags.json === true || flags.quiet === true || flags.at !== undefined) return;
+
+  for (const name of names) await printPendingDrainItems(api, name);
 }
 
 async function update(name: string, flags: UpdateFlags): Promise<void> {
@@ -148,10 +173,20 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   };
   const { id, warnings } = await updateSpec({ api, kind: "nodes", name, what, edit });
   warnings.forEach(printNotice);
+
+  if (flags.wait === true) {
+    const drain = await waitForDrain(api, id, name);
+    if (flags.json === true) printJson({ id, name, drain });
+    else printDrainReport(drain);
+    process.exitCode = getDrainExitCode(drain);
+    return;
+  }
+
   if (flags.json === true) printJson({ id, name });
   else print(name);
   if (flags.availability === "drain") {
     await printAboutVolumes(api, (copies, list) => describeDrain(id, copies, list));
+    await printPendingDrainItems(api, id, "migration");
   }
 }
 

@@ -27,10 +27,10 @@ import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";
 import { isReservationInEffect } from "../../leader/scheduler/availability.ts";
-import { describeOperation, findMovingSet } from "../../leader/volumes/sets/holds.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { explainDrainingTask } from "../drain/tasks.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
@@ -304,23 +304,10 @@ function describeAdmission(view: ClusterView, node: Node): string {
     : ": it gets no new tasks";
 }
 
-/** Explains why a task is still on a drained node. */
 function describeDraining(view: ClusterView, task: Task, now: StoreTime): string {
-  const name = taskName(task);
-  if (task.desired === "shutdown" || task.desired === "remove") return `${name} is being stopped`;
-  if (isFallbackTask(task)) return `${name} is stopped when its replacement serves`;
-  const slot = view.slots.get(slotKey(task.serviceId, task.slot));
-  const next = slot?.taskId === undefined ? undefined : view.tasks.get(slot.taskId);
-  if (next === undefined || next.id === task.id) {
-    const moving = findMovingSet(view, task);
-    if (moving === undefined) return `${name} is about to be replaced`;
-    if (moving.operation) return `${name} runs while ${describeOperation(moving)}`;
-    return `${name} runs until its volumes have moved; a drain moves one volume set at a time`;
-  }
-  const left = formatShortDuration(Math.max(0, (slot?.servesUntil ?? 0) - now));
-  const why = next.status.error === undefined ? "" : ` (${next.status.error})`;
-  const isNow = `which is ${next.status.state}${why}`;
-  return `${name} serves until its replacement does, ${isNow}; ${left} at most`;
+  const { text, until } = explainDrainingTask(view, task, now);
+  if (until === undefined) return text;
+  return `${text}; ${formatShortDuration(Math.max(0, until - now))} at most`;
 }
 
 /** When a scheduled job ran, and when it runs next. */

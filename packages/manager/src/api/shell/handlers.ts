@@ -17,6 +17,7 @@ import { BUNDLE_HANDLERS } from "./routes/bundles.ts";
 import { CLIENT_HANDLERS } from "./routes/clients.ts";
 import { CONTAINER_HANDLERS } from "./routes/containers.ts";
 import { auditHandler } from "./routes/diagnostics.ts";
+import { drainHandler } from "./routes/drain.ts";
 import type { EventHub } from "./routes/events.ts";
 import { IMAGE_HANDLERS } from "./routes/images.ts";
 import { liveStreamHandler } from "./routes/live.ts";
@@ -55,6 +56,7 @@ export function createHandlers(events: EventHub): ApiHandlers {
     ...VOLUME_HANDLERS,
     events: events.handler,
     "skein-rebalance": rebalanceHandler,
+    "node-drain": drainHandler,
     "skein-package": packageDigestHandler,
     "skein-audit": auditHandler,
     "skein-live": liveStreamHandler,

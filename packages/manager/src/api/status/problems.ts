@@ -23,6 +23,7 @@ import { findOutages, type Outage } from "../../store/outage.ts";
 import { listNodesBlockingRotation } from "../../store/root-rotation.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findWebhookProblems } from "../alerts/webhooks.ts";
+import { findDrainProblems } from "../drain/tasks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
 import { findIngressProblems } from "../ingress-settings.ts";
 import { findVolumeRisks } from "../volumes/problems.ts";
@@ -82,6 +83,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findOutageProblems(view, now),
     ...findRotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, input)),
+    ...nodes.flatMap((node) => findDrainProblems(view, node, now)),
     ...findIngressProblems(view),
     ...findBackupProblems(view),
     ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),

@@ -8,6 +8,7 @@ import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import { isSetLabeled, isSetRemoved } from "../../../leader/volumes/sets/coverage.ts";
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
+import { findSetMigration } from "../../../leader/volumes/sets/holds.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
 import { explainUnpromotable, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
@@ -175,7 +176,12 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
   }
   const { kind, startedAt, waitingFor, failure } = operation;
   const why = failure ? `fails: ${failure.error}` : waitingFor && `waits for ${waitingFor}`;
-  if (why === undefined || wall - startedAt < OPERATION_GRACE_MS) return undefined;
+  if (why === undefined) return undefined;
+
+  // Only the user can tell whether a migration hangs, so that wait is reported at once.
+  const awaitsMigration = kind === "move" && findSetMigration(view, set, view.time) !== undefined;
+  if (!awaitsMigration && wall - startedAt < OPERATION_GRACE_MS) return undefined;
+
   const since = formatShortDuration(wall - startedAt);
   return [
     "volume-operation-stuck",

@@ -78,7 +78,7 @@ class SetQuery {
   }
 }
 
-function describeSet(backend: ApiBackend, set: VolumeSet): ListedSet {
+export function describeSet(backend: ApiBackend, set: VolumeSet): ListedSet {
   const jobs = backend.listJobProgress?.(set.id) ?? [];
   const progress = jobs.map(({ job, progress: done }) => ({ job: job.kind, ...done }));
   return describeVolumeSet(backend.view, set, { wall: backend.wall(), progress });
