@@ -18,6 +18,30 @@ export const SET_BUGS: readonly PlantedBug[] = [
     hunt,
   },
   {
+    name: "a move does not wait for a migration",
+    edits: [
+      {
+        file: `${SETS}/operations.ts`,
+        from: "if (migration !== undefined) return",
+        to: "if (false) return",
+      },
+    ],
+    why: "the database stops halfway through a migration, and a good deployment fails",
+    hunt,
+  },
+  {
+    name: "a drain does not wait for a migration",
+    edits: [
+      {
+        file: "packages/manager/src/leader/orchestrator/slot-decision.ts",
+        from: "if (findDrainMigration(view, task, now)) return",
+        to: "if (false) return",
+      },
+    ],
+    why: "a database whose volume stays, or a connection pool, stops halfway through a migration",
+    hunt,
+  },
+  {
     name: "an owner that is not ready counts as fenced",
     edits: [
       {

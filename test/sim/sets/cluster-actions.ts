@@ -7,6 +7,7 @@ import type { Action, Done } from "../volumes/operator.ts";
 import { drawRelease, listSources, SLOT_TEMPLATE, withSources } from "../volumes/specs.ts";
 import { serviceSpec } from "../world/operator.ts";
 import { drainOne } from "../world/service-operations.ts";
+import { listDatabases } from "./migrations.ts";
 import type { Operator } from "./set-actions.ts";
 
 const SERVICES_MAX = 3;
@@ -42,7 +43,7 @@ function updating(
   return {
     weight,
     run: (operator, done) => {
-      const service = operator.choose(operator.sim.history.services);
+      const service = operator.choose(listDatabases(operator.sim));
       if (service === undefined) return done(false);
       const { id, version } = service;
       const spec = withVolumePolicy(change(operator, service.spec), service.spec);
@@ -65,7 +66,7 @@ function drawLabels({ random }: Operator, odds: number): ServiceSpec["labels"] {
 }
 
 function rollBack(operator: Operator, done: Done): void {
-  const service = operator.choose(operator.sim.history.services);
+  const service = operator.choose(listDatabases(operator.sim));
   if (service === undefined) return done(false);
   const { id, version, spec } = service;
   operator.note(`roll back ${spec.name}`);
@@ -75,7 +76,7 @@ function rollBack(operator: Operator, done: Done): void {
 /** A service has new volumes, or one that is or was another service's. */
 function deploy(operator: Operator, done: Done): void {
   const { random, sim } = operator;
-  if (sim.history.services.length >= SERVICES_MAX) return done(false);
+  if (listDatabases(sim).length >= SERVICES_MAX) return done(false);
   const known = sim.sets.flatMap(({ volumes }) => volumes).filter((name) => /^\w+$/.test(name));
   const fresh = operator.newName("data") + (random.once(4) ? `-${SLOT_TEMPLATE}` : "");
   const first = (random.once(4) ? operator.choose(known) : undefined) ?? fresh;
@@ -96,7 +97,7 @@ function deploy(operator: Operator, done: Done): void {
 }
 
 function removeService(operator: Operator, done: Done): void {
-  const service = operator.choose(operator.sim.history.services);
+  const service = operator.choose(listDatabases(operator.sim));
   if (service === undefined || operator.random.once(2)) return done(false);
   operator.note(`remove ${service.spec.name}`);
   operator.send({ kind: "remove-service", serviceId: service.id }, done);

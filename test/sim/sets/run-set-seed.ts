@@ -10,6 +10,8 @@
  * - No task writes to a directory that a switch has replaced, unless the operator was wrong.
  * - Only a switch or its cancellation gives a set another machine, and raises the epoch. Only a
  *   move begins by itself.
+ * - No move or drain stops a running migration, or a task that it needs. Each ends all the same,
+ *   and no task runs on a node whose drain is reported as ended.
  * - The leader gives up a standby with a snapshot only for another that has one.
  * - A standby that takes a patch has the patch's base, and has taken none of a later epoch.
  * - A node deletes what a task wrote only if the operator asked, and never the only copy of a write
@@ -28,6 +30,8 @@
  * - After an owner reboots alone, a task with a standby does not start.
  *
  * Exemptions:
+ * - A migration is not protected while its node is not ready, or once the operator has forced it.
+ *   Nor is a task that it needs, while that task's node is down.
  * - Damage counts from the next request or check.
  * - Writes that an older disk lost must survive only in a snapshot that the leader has recorded.
  * - A task may wait for ever if its service mounts again a volume that stayed behind, or if its
@@ -50,6 +54,7 @@ import { BACKUP_ACTIONS, HOURLY, NO_KEY, planLabels } from "./backup-actions.ts"
 import { CLUSTER_ACTIONS } from "./cluster-actions.ts";
 import { removeVolumes, runDrills } from "./drills.ts";
 import { rebootWithoutLeader, settle } from "./final-checks.ts";
+import { finishMigrations, MIGRATION_ACTIONS } from "./migrations.ts";
 import { SET_ACTIONS } from "./set-actions.ts";
 import { PASSWORD, SetWorld } from "./set-world.ts";
 
@@ -77,12 +82,14 @@ function run(seed: number, sim: SetWorld): SeedReport {
     ...CLUSTER_ACTIONS,
     ...SET_ACTIONS,
     ...BACKUP_ACTIONS,
+    ...MIGRATION_ACTIONS,
   });
   world.run(AIMED_FAULTS_MS);
   injectFaults(world, RANDOM_FAULTS_MS);
   operator.stop();
   sim.isFaulty = false;
   for (const disk of sim.disks) disk.fullUntil = 0;
+  finishMigrations(sim);
   settle(sim);
   runDrills(sim, seed);
   settle(sim);

@@ -1,6 +1,7 @@
 /** A simulated cluster whose tasks keep writing to volumes, and whose nodes run volume jobs. */
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, TaskId } from "@skein/common/ids";
+import type { Task } from "@skein/common/model/task";
 import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
 import type { Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok } from "@skein/common/result";
@@ -16,6 +17,7 @@ import { World } from "../world/world.ts";
 import { BackupChecks } from "./backup-checks.ts";
 import { Destination } from "./destination.ts";
 import { Ledger } from "./ledger.ts";
+import { checkTaskStop, countMigrationWait, scheduleMigrationExit } from "./migrations.ts";
 import { ModelHost } from "./model-host.ts";
 import { OldDisks } from "./old-disks.ts";
 import { PhaseFaults } from "./phase-faults.ts";
@@ -35,6 +37,9 @@ const SITUATIONS = [
   "switches of a drain",
   "switches of a promote",
   "switches of a restore",
+  "moves that wait for a migration",
+  "drains that wait for a migration",
+  "drains that end",
   "cancellations after the switch",
   "writes of an owner that was not off",
   "transfers that seed",
@@ -177,7 +182,12 @@ export class SetWorld {
         this.ledger.setChanged(before, after);
         this.oldDisks.setChanged(before, after);
         this.backups.setChanged(before, after);
+        countMigrationWait(this, after);
         if (after.operation?.phase !== before?.operation?.phase) this.faults.phaseBegan(after);
+      }
+      for (const change of changes.filter(({ table }) => table === "task")) {
+        const { before, after } = change as { before?: Task; after?: Task };
+        if (after !== undefined) checkTaskStop(this, before, after);
       }
       if (changes.some(({ table }) => STATUS_TABLES.includes(table))) this.backups.checkStatus();
     });
@@ -215,6 +225,7 @@ export class SetWorld {
         `${task} starts on ${name} with ${found}, at write ${this.ledger.latest + 1}`,
       );
       this.ledger.write(directories);
+      scheduleMigrationExit(this, machine, taskId);
     };
   }
 
