@@ -69,6 +69,33 @@ describe("a restart of a database during its migration", () => {
   });
 });
 
+describe("a running migration", () => {
+  it("holds a change to a database that it needs through another service", () => {
+    const stack = new SmallStack();
+    const needs = (name: string) => ({ depends_on: [name] });
+    const migrate = { ...shop(1)["migrate"], ...needs("pool") };
+    const file = (version: number) => ({
+      migrate,
+      pool: program(1, needs("db")),
+      db: program(version),
+    });
+    for (const version of [1, 2]) stack.deploy(file(version));
+    expect(stack.versions("db")).to.equal("v1");
+    stack.end("migrate", "complete");
+    expect(stack.versions("db")).to.equal("v2");
+  });
+
+  it("outlasts the drain of its node, even if it depends on no service", () => {
+    const stack = new SmallStack();
+    stack.deploy(shop(1));
+    const running = stack.running("migrate");
+    stack.join("w2");
+    stack.setNode("w1", { availability: "drain" });
+    stack.wait();
+    expect(stack.running("migrate")).to.have.length(1).and.deep.equal(running);
+  });
+});
+
 describe("a deployment with a slow build", () => {
   const BETWEEN: readonly [string, (stack: Stack) => unknown, string | undefined][] = [
     ["a later deployment", (stack) => stack.release(4), "a deployment that started after"],

@@ -14,7 +14,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { JOB_NODE_WAIT_MS_DEFAULT, SCHEDULED_RETRIES_DEFAULT } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isUnhealthy, listSlotStates } from "./slot-state.ts";
+import { isUnhealthy, listActiveServices, listSlotStates } from "./slot-state.ts";
 
 /** The limit for a spec that sets none. Undefined means no limit. */
 export function getDefaultRetries({ mode, labels }: ServiceSpec): number | undefined {
@@ -23,10 +23,15 @@ export function getDefaultRetries({ mode, labels }: ServiceSpec): number | undef
   return isLimited ? SCHEDULED_RETRIES_DEFAULT : undefined;
 }
 
-/** A job without a schedule that depends on other services, as a migration does on its database. */
-export function isMigration({ job, spec }: Service): boolean {
-  const isUnscheduledJob = job !== undefined && getJobSchedule(spec.mode) === undefined;
-  return isUnscheduledJob && "skein.depends_on" in spec.labels;
+/** A job without a schedule that depends on a service, or whose completion a service waits for. */
+export function isMigration(view: ClusterView, { job, spec }: Service): boolean {
+  if (job === undefined || getJobSchedule(spec.mode) !== undefined) return false;
+  if ("skein.depends_on" in spec.labels) return true;
+
+  const entry = `${spec.name}=service_completed_successfully`;
+  return listActiveServices(view).some((other) =>
+    (other.held?.spec ?? other.spec).labels["skein.depends_on"]?.split(",").includes(entry),
+  );
 }
 
 /**
@@ -42,7 +47,7 @@ function hasStarted(view: ClusterView, task: Task): boolean {
   // A drain stops every job but a migration (J6), and ends the wait for a node that is down.
   if (node.spec.availability === "drain") {
     const service = view.services.get(task.serviceId);
-    return node.status.state !== "down" && service !== undefined && isMigration(service);
+    return node.status.state !== "down" && service !== undefined && isMigration(view, service);
   }
   return node.status.state !== "down" || node.status.cause !== "stopped";
 }

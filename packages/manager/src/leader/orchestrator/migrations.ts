@@ -27,7 +27,7 @@ export function getNeededServices(view: ClusterView): NeededServices {
   const known = needs.get(services);
   if (known !== undefined) return known;
 
-  const migrations = services.filter((service) => !service.removed && isMigration(service));
+  const migrations = services.filter((service) => !service.removed && isMigration(view, service));
   const found = new Map(migrations.map((job) => [job, collectDependencies(view, job)]));
   needs.set(services, found);
   return found;
