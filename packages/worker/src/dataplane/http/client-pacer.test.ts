@@ -1,7 +1,9 @@
 import { expect } from "chai";
+import { FULL_ALLOWANCE, LEAST_ALLOWANCE } from "../../pools/buffer-allowance.ts";
 import { ClientPacer } from "./client-pacer.ts";
 
-const [FULL, FREE] = [() => true, () => false];
+const FREE = () => ({ isFull: false, downloads: 0, allowance: LEAST_ALLOWANCE });
+const FULL = () => ({ ...FREE(), isFull: true });
 
 /** Requests 0 and 1 are open, and 2 to 29 wait. */
 function openPage(): ClientPacer<number> {
@@ -23,6 +25,17 @@ describe("client pacer", () => {
     const pacer = openPage();
     const started = [100, 1100, 2100, 3100, 4100].map((now) => pacer.tick(now, FREE).length);
     expect(started).to.deep.equal([0, 2, 4, 8, 14]);
+  });
+
+  it("opens no more beside two downloads, although the line looks free", () => {
+    const pacer = openPage();
+    expect(pacer.tick(1000, () => ({ ...FREE(), downloads: 2 }))).to.deep.equal([]);
+    expect(pacer.tick(2000, () => ({ ...FREE(), downloads: 1 }))).to.deep.equal([2, 3]);
+  });
+
+  it("opens more beside downloads if the service holds little", () => {
+    const line = { isFull: false, downloads: 2, allowance: FULL_ALLOWANCE };
+    expect(openPage().tick(1000, () => line)).to.deep.equal([2, 3]);
   });
 
   it("starts a request behind endless downloads", () => {

@@ -7,12 +7,22 @@
  * A1. A request waits only for its own client, and is never refused.
  * A2. A waiting request starts at least every PAUSE_MS_MAX, even if no open one ever ends.
  */
+import { type Allowance, LEAST_ALLOWANCE } from "../../pools/buffer-allowance.ts";
 
 /** One response is sent while the task prepares the next. */
 const OPEN_MIN = 2;
 /** The time that open requests get to fill the client's line, before more start. */
 const PROBE_MS = 900;
 const PAUSE_MS_MAX = 15_000;
+
+export interface ClientLine {
+  /** The client takes no more bytes of any response now. */
+  readonly isFull: boolean;
+  /** Its responses that have stated a large length, and that it still reads. */
+  readonly downloads: number;
+  /** That of the next request's service. */
+  readonly allowance: Allowance;
+}
 
 export class ClientPacer<Request> {
   readonly #waiting = new Set<Request>();
@@ -39,11 +49,12 @@ export class ClientPacer<Request> {
   }
 
   /** Call about once a second. Returns the requests that start now. */
-  tick(now: number, isLineFull: () => boolean): readonly Request[] {
-    if (this.#waiting.size === 0 || now - this.#probedAt < PROBE_MS) return [];
+  tick(now: number, readLine: (next: Request) => ClientLine): readonly Request[] {
+    const [next] = this.#waiting;
+    if (next === undefined || now - this.#probedAt < PROBE_MS) return [];
 
     this.#probedAt = now;
-    this.#openMax = isLineFull() ? OPEN_MIN : 2 * this.#open;
+    this.#openMax = hasEnough(readLine(next)) ? OPEN_MIN : 2 * this.#open;
 
     const isOverdue = now - this.#startedAt >= PAUSE_MS_MAX; // A2
     return this.#take(now, Math.max(this.#openMax - this.#open, isOverdue ? 1 : 0));
@@ -58,4 +69,12 @@ export class ClientPacer<Request> {
     this.#startedAt = now;
     return started;
   }
+}
+
+/**
+ * A line also looks free while the node, its link or the kernel's TCP memory holds up the responses.
+ * If a crowd opened more downloads then, it would deepen that shortage, and open still more.
+ */
+function hasEnough({ isFull, downloads, allowance }: ClientLine): boolean {
+  return isFull || (allowance === LEAST_ALLOWANCE && downloads >= OPEN_MIN);
 }

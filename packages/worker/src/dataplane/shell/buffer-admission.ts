@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "@skein/common/io/clock";
+import { type Allowance, FULL_ALLOWANCE } from "../../pools/buffer-allowance.ts";
 import {
   type BufferBudget,
   type BufferMeter,
@@ -84,6 +85,10 @@ export class AdmissionTicket {
     this.#service = route?.serviceName ?? "";
   }
 
+  get allowance(): Allowance {
+    return this.#buffers.getAllowance(this.#service);
+  }
+
   /** The applicant may get its task, or be rejected, before this returns. */
   apply(): void {
     if (this.#buffers.gate.admits(this.#service)) return this.#pace();
@@ -153,7 +158,7 @@ export class AdmissionTicket {
     this.#burst.requests += 1;
     const isLargeBurst = this.#burst.requests * RESPONSE_BYTES > this.#buffers.gate.pool.limit;
 
-    const isPaced = isLargeBurst || this.#buffers.isShort(this.#service);
+    const isPaced = isLargeBurst || this.allowance !== FULL_ALLOWANCE;
     if (pacer.add(clock.now(), this, isPaced) === "starts") this.#ask();
     else meter?.set(WAITING_BYTES);
   }

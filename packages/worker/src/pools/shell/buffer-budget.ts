@@ -45,9 +45,8 @@ export class BufferBudget {
     this.gate = new PoolGate({ name: "buffers", ...limits, ...options });
   }
 
-  /** True while the service's connections get less than their full allowance. */
-  isShort(service: string): boolean {
-    return (this.#accounts.get(service)?.allowance ?? FULL_ALLOWANCE) !== FULL_ALLOWANCE;
+  getAllowance(service: string): Allowance {
+    return this.#accounts.get(service)?.allowance ?? FULL_ALLOWANCE;
   }
 
   /** For work that the gate does not admit now. Returns a function that cancels the wait. */

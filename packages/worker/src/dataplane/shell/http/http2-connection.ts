@@ -13,7 +13,7 @@ import {
 } from "node:http2";
 import type { TLSSocket } from "node:tls";
 import { HTTP_FIELDS_MAX, HTTP_HEAD_BYTES_MAX } from "../../../limits.ts";
-import { ClientPacer } from "../../http/client-pacer.ts";
+import { type ClientLine, ClientPacer } from "../../http/client-pacer.ts";
 import { parseRequestHeadText } from "../../http/http-head.ts";
 import { translateRequest } from "../../http/http2-headers.ts";
 import {
@@ -41,6 +41,8 @@ const HTTP2_STREAM_QUEUE_BYTES_MAX = 128 * 1024;
 const HTTP2_QUEUE_SHARED_BYTES = 1024 * 1024;
 /** Megabytes that one connection may buffer before it refuses new requests. */
 const HTTP2_SESSION_MEGABYTES_MAX = 32;
+/** A smaller response is sent too soon to keep a client's line busy. */
+const DOWNLOAD_BYTES_MIN = 64 * 1024;
 
 /** Headers are half the cost of shedding. A 503 needs no date (RFC 9110, 6.6.1). */
 const SHED_OPTIONS = { endStream: true, sendDate: false };
@@ -102,8 +104,10 @@ export class Http2Connection implements IngressClient {
 
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
-    this.#readIfQuiet();
-    for (const ticket of this.#pacer.tick(now, () => this.#isLineFull())) ticket.resume();
+    const isQuiet = this.#readIfQuiet();
+    const started = this.#pacer.tick(now, (next) => this.#readLine(next, isQuiet));
+    for (const ticket of started) ticket.resume();
+
     this.#open = this.#open.filter(isOpen);
     if (this.#open.length > 0) this.#activeAt = now;
     const overdueMs = now - this.#activeAt - this.#context.policy.idleTimeoutMs;
@@ -129,19 +133,27 @@ export class Http2Connection implements IngressClient {
    * Only a read tells that the client has left, and the session can stop reading for good without
    * an event. It does so after an invalid frame. It also ignores a failed write, and waits for the
    * next, which TLS never completes. While writes go on, the pause is backpressure and must stay.
+   * Returns true if nothing was sent since the last tick.
    */
-  #readIfQuiet(): void {
+  #readIfQuiet(): boolean {
     const handle = this.#getHandle();
-    if (handle === null) return;
+    if (handle === null) return false;
     const { bytesWritten, writeQueueSize } = handle._parent;
-    if (writeQueueSize === 0 && bytesWritten === this.#writtenBytes) handle.readStart();
+    const isQuiet = writeQueueSize === 0 && bytesWritten === this.#writtenBytes;
+    if (isQuiet) handle.readStart();
     this.#writtenBytes = bytesWritten;
+    return isQuiet;
   }
 
-  /** True if the client takes no more bytes of any response now. */
-  #isLineFull(): boolean {
+  #readLine({ allowance }: AdmissionTicket, isQuiet: boolean): ClientLine {
+    // The client may read these only once it has another response.
+    const isPaused = (stream: ServerHttp2Stream): boolean => isQuiet && stream.writableLength > 0;
     const queuedBytes = this.#getHandle()?._parent.writeQueueSize ?? 0;
-    return queuedBytes > 0 || this.#session.state.remoteWindowSize === 0;
+    return {
+      isFull: queuedBytes > 0 || this.#session.state.remoteWindowSize === 0,
+      downloads: this.#open.filter((it) => isDownload(it) && !isPaused(it)).length,
+      allowance,
+    };
   }
 
   /** Null once the socket is destroyed. */
@@ -200,6 +212,11 @@ export class Http2Connection implements IngressClient {
 
 function isOpen(stream: ServerHttp2Stream): boolean {
   return !stream.writableFinished && !stream.destroyed;
+}
+
+function isDownload(stream: ServerHttp2Stream): boolean {
+  const length = stream.headersSent ? Number(stream.sentHeaders["content-length"]) : 0;
+  return isOpen(stream) && length >= DOWNLOAD_BYTES_MIN;
 }
 
 function ignoreError(): void {}
