@@ -2,13 +2,15 @@
 import { once } from "node:events";
 import * as http2 from "node:http2";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { serviceId } from "@skein/common/ids";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { systemClock } from "@skein/common/system/system-clock";
 import { BUFFER_BUDGET_BYTES_MIN } from "@skein/worker/pools/limits";
 import { BufferMeter } from "@skein/worker/pools/shell/buffer-budget";
 import { expect } from "chai";
 import { createSelfSigned } from "../support/tls.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import {
   BASE_PORT,
   makeAuthority,
@@ -113,6 +115,43 @@ describe("ingress with a busy neighbour", function () {
       await until(WAIT_MS, "all bytes are released", () => used() === 0);
     });
   }
+
+  it("starts a neighbour's handshake ahead of a crowd that came before it", async () => {
+    const blog = await publish(entry, sendPhotos, { certificates: ["site"], host: "blog.example" });
+    const ingress = { ...DEFAULT_INGRESS, certificates: ["site"], host: "shop.example" };
+    const shop = { ...routeTo(blog.port, tasks), serviceId: serviceId("shop"), name: "shop" };
+    entry.send({ kind: "routes", routes: [...routes, { ...shop, ingress }] });
+
+    const secured: string[] = [];
+    const dial = async (servername: string) => {
+      const socket = connectTls({ ...blog, servername, rejectUnauthorized: false });
+      sockets.push(socket.on("error", () => undefined));
+      await once(socket, "secureConnect");
+      secured.push(servername);
+    };
+    await Promise.all([...Array(60).fill("blog.example"), "shop.example"].map(dial));
+    expect(secured.indexOf("shop.example")).to.be.below(30);
+  });
+
+  it("asks for no more downloads of a browser while its first two are held up", async () => {
+    let requests = 0;
+    const beginPhoto = (socket: Socket) =>
+      socket.on("data", () => {
+        requests += 1;
+        socket.write(`HTTP/1.1 200 OK\r\nContent-Length: ${PHOTO.length}\r\n\r\n`);
+      });
+    const blog = await publish(entry, beginPhoto, { certificates: ["site"] });
+    fillAccount(entry, blog.service).set(BUFFER_BUDGET_BYTES_MIN / 2);
+
+    const url = `https://${blog.host}:${blog.port}`;
+    const browser = http2.connect(url, { rejectUnauthorized: false });
+    sockets.push(browser);
+    const photos = Array.from({ length: 30 }, () => browser.request().on("error", () => undefined));
+    await Promise.all(photos.slice(0, 2).map((photo) => once(photo, "response")));
+    entry.skip(1000);
+    await pause(1200);
+    expect(requests).to.equal(2);
+  });
 
   it("does not reuse a connection to a task after a slow response", async () => {
     const accepted: Socket[] = [];

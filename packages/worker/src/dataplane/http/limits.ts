@@ -23,6 +23,8 @@ export const PROXY_HEADER_BYTES_MAX = 4096;
 /** Time for a trusted proxy to send its PROXY header. It covers a retransmission. */
 export const PROXY_HEADER_WITHIN_MS = 5000;
 
+/** TLS clients that wait for a busy node to start their handshake. Each costs a few kilobytes. */
+export const TLS_HANDSHAKE_QUEUE_MAX = 4000;
 /** Requests that wait for a busy node to start them. Each costs a few kilobytes, and its body. */
 export const HTTP_QUEUE_MAX = 10_000;
 /** A request that has waited this long for the node's CPU is shed. */

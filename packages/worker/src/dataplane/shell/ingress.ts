@@ -257,7 +257,7 @@ export class Ingress {
   }
 
   connections(): number {
-    return this.#clients.size;
+    return this.#clients.size + this.#tls.countQueued();
   }
 
   isSending(): boolean {

@@ -12,8 +12,10 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { ServingPlan } from "../../dataplane.ts";
 import type { CertificateHostnames } from "../../http/certificate-choice.ts";
 import { chooseCertificate, parseCertificateHosts } from "../../http/certificate-choice.ts";
+import type { IngressDeps } from "../ingress-context.ts";
 import type { Conn } from "../sockets/conn.ts";
 import { loadTcpBinding } from "../sockets/raw-tcp.ts";
+import { HandshakeTurns } from "./handshake-turns.ts";
 import { createTlsConn } from "./tls-conn.ts";
 
 /** Timeout of a client's handshake on a TLS port, as in nginx. It may wait behind downloads. */
@@ -37,10 +39,11 @@ export interface TlsClientReceiver {
   readonly http2: ((socket: TLSSocket) => void) | undefined;
 }
 
-interface TlsPortsDeps {
-  readonly log: Log;
-  readonly metrics: Metrics;
-  readonly clock: Clock;
+type TlsPortsDeps = Pick<IngressDeps, "log" | "metrics" | "clock" | "findRoute">;
+
+/** A connection before or during its handshake. */
+interface Pending {
+  destroy(): void;
 }
 
 export class TlsPorts {
@@ -50,10 +53,14 @@ export class TlsPorts {
   readonly #certificates = new Map<string, Certificate>();
   #ports: ServingPlan["certificates"] = new Map();
   /** Clients whose handshake is in progress, with its start. The oldest is first. */
-  readonly #handshakes = new Map<Socket, number>();
+  readonly #handshakes = new Map<Pending, number>();
+  readonly #turns: HandshakeTurns;
   readonly #clock: Clock;
+  readonly #findRoute: TlsPortsDeps["findRoute"];
 
-  constructor({ log, metrics, clock }: TlsPortsDeps) {
+  constructor({ log, metrics, clock, findRoute }: TlsPortsDeps) {
+    this.#turns = new HandshakeTurns(clock);
+    this.#findRoute = findRoute;
     this.#clock = clock;
     this.#log = log;
     this.#metrics = metrics;
@@ -94,19 +101,41 @@ export class TlsPorts {
       this.#failed(first === undefined ? "no certificate" : "too many");
       return conn.reset();
     }
-    const socket = must(conn.release?.(), "the socket of an accepted connection");
-    if (receiver.early.length > 0) socket.unshift(receiver.early);
-    const secured = new TLSSocket(socket, {
-      isServer: true,
-      secureContext: first.context,
-      SNICallback: (name, callback) =>
-        callback(null, chooseCertificate(certificates, name)?.context),
-      ...(receiver.http2 && { ALPNCallback: chooseProtocol }),
+
+    const stopWatch = this.#watch(conn);
+    this.#turns.add({
+      conn,
+      early: receiver.early,
+      findService: (host) =>
+        this.#findRoute(publishedPort, { host, target: "/" })?.serviceName ?? "",
+      queued: stopWatch,
+      start: (hello) => {
+        stopWatch();
+        const socket = must(conn.release?.(), "the socket of an accepted connection");
+        socket.unshift(hello);
+        const secured = new TLSSocket(socket, {
+          isServer: true,
+          secureContext: first.context,
+          SNICallback: (name, callback) =>
+            callback(null, chooseCertificate(certificates, name)?.context),
+          ...(receiver.http2 && { ALPNCallback: chooseProtocol }),
+        });
+        this.#handshake(secured, socket, receiver);
+      },
+      left: () => {
+        stopWatch();
+        this.#failed("handshake");
+      },
     });
-    this.#handshake(secured, socket, receiver);
+  }
+
+  /** The clients that wait for their handshake to start. */
+  countQueued(): number {
+    return this.#turns.size;
   }
 
   shut(): void {
+    this.#turns.shut();
     for (const socket of this.#handshakes.keys()) socket.destroy();
   }
 
@@ -120,16 +149,18 @@ export class TlsPorts {
     return true;
   }
 
-  #handshake(secured: TLSSocket, tcpSocket: Socket, receiver: TlsClientReceiver): void {
-    this.#handshakes.set(secured, this.#clock.now());
-    const timer = setTimeout(
-      () => secured.destroy(new Error("TLS handshake timed out")),
-      TLS_HANDSHAKE_MS,
-    );
-    const ended = (): void => {
+  /** Limits the time that the node waits for the client, until the returned function is called. */
+  #watch(pending: Pending): () => void {
+    this.#handshakes.set(pending, this.#clock.now());
+    const timer = setTimeout(() => pending.destroy(), TLS_HANDSHAKE_MS);
+    return () => {
       clearTimeout(timer);
-      this.#handshakes.delete(secured);
+      this.#handshakes.delete(pending);
     };
+  }
+
+  #handshake(secured: TLSSocket, tcpSocket: Socket, receiver: TlsClientReceiver): void {
+    const ended = this.#watch(secured);
     const failed = (): void => {
       ended();
       this.#failed("handshake");
