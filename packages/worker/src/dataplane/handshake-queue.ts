@@ -1,8 +1,8 @@
 /**
  * Decides when a client's TLS handshake starts.
  *
- * libuv accepts one connection per port in each turn of the event loop. A handshake and the requests
- * behind it make a turn long, so a crowd would wait in the kernel, ahead of the clients of all other
+ * libuv accepts one connection per port in each turn of the event loop. A handshake and its
+ * requests make a turn long, so a crowd would wait in the kernel, ahead of the clients of other
  * services. Accepting therefore comes first, and the crowd waits here, where its service is known.
  *
  * Invariants:

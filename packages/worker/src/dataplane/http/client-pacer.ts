@@ -72,7 +72,7 @@ export class ClientPacer<Request> {
 }
 
 /**
- * A line also looks free while the node, its link or the kernel's TCP memory holds up the responses.
+ * A line also looks free while the node, its link or the kernel's TCP memory holds up responses.
  * If a crowd opened more downloads then, it would deepen that shortage, and open still more.
  */
 function hasEnough({ isFull, downloads, allowance }: ClientLine): boolean {

@@ -4,7 +4,7 @@ import { readServerName } from "../../client-hello.ts";
 import { HandshakeQueue } from "../../handshake-queue.ts";
 import { type Conn, EMPTY, IGNORE_EVENTS } from "../sockets/conn.ts";
 
-/** What a client may hold while it waits. One that sends more starts at once. Browsers send 2 kB. */
+/** A client that sends more than this while it waits starts at once. Browsers send 2 kB. */
 const HELLO_BYTES_MAX = 4096;
 
 /** A client before its handshake. Either `start` or `left` is called, once. */
