@@ -24,10 +24,9 @@ export const SCALE_BENCHMARKS: Benchmarks = {
       title: "An overloaded port",
       method: `
         A worker has half a core, and its task returns 10 kB. The capacity is the rate with 32
-        open requests. Requests then arrive at twice that rate, with at most 6,400 open. HTTP/2
-        uses 64 connections with TLS. HTTP/1.1 opens a plain one whenever none is idle, and gives
-        up after 10 s. A request beyond those 6,400 is not sent, and counts as "no response".
-        Afterwards the rate is
+        open requests. Requests then arrive at twice that rate, with at most 12,800 open. HTTP/2
+        uses 128 connections with TLS. HTTP/1.1 opens a plain one whenever none is idle, and gives
+        up after 10 s. A request beyond those 12,800 is not sent. Afterwards the rate is
         half the capacity, and recovery lasts until every request is served within 0.5 s.`,
     },
     run: async ({ rounds }) => (await import("./shedding.ts")).benchShedding(rounds),

@@ -3,12 +3,15 @@ import { createConnection, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { must } from "@skein/common/assert";
 
-/** Resolves to the status, or to 0 without a response. */
+/** Resolves to the status, to 0 without a response, or to NOT_SENT. */
 export type Send = () => Promise<number>;
 
+/** The client had too many requests open. */
+export const NOT_SENT = -1;
+
 const TIMEOUT_MS = 10_000;
-const CONNECTIONS_MAX = 6400;
-const SESSIONS = 64;
+/** More than the ingress queues. Fewer would be served within its 5 s, and none would be shed. */
+const OPEN_MAX = 12_800;
 /** The preface, empty settings, their acknowledgement, and a window of 2 GB (RFC 9113). */
 const HELLO = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
@@ -19,8 +22,9 @@ const GET = "00000d0105000000008287010161" + "04062f736d616c6c";
 const [HEADERS, RESET, STATUS_200] = [1, 3, 0x88];
 /** The ingress allows 128, but a stream stays open after its head. */
 const STREAMS_MAX = 100;
+const SESSIONS = OPEN_MAX / STREAMS_MAX;
 
-/** Opens a connection whenever none is idle. A request without one gets no response. */
+/** Opens a connection whenever none is idle. */
 export function createHttp1Client(host: string, port: number): Send {
   const idle: Socket[] = [];
   let connections = 0;
@@ -33,7 +37,7 @@ export function createHttp1Client(host: string, port: number): Send {
   return () =>
     new Promise((resolve) => {
       while (idle.at(-1)?.destroyed) idle.pop();
-      if (idle.length === 0 && connections === CONNECTIONS_MAX) return resolve(0);
+      if (idle.length === 0 && connections === OPEN_MAX) return resolve(NOT_SENT);
       const socket = idle.pop() ?? open();
       const fail = (): void => resolve(0);
       // On loopback, a response of this size is one read.
@@ -54,7 +58,7 @@ export function createHttp2Client(host: string, port: number): Send {
   };
 }
 
-/** Takes any status but 200 for 503. A request without a free stream gets no response. */
+/** Takes any status but 200 for 503. */
 function openSession(host: string, port: number): Send {
   const socket = connect({ host, port, ALPNProtocols: ["h2"], rejectUnauthorized: false });
   const open = new Map<number, (status: number) => void>();
@@ -80,7 +84,8 @@ function openSession(host: string, port: number): Send {
 
   return () =>
     new Promise((resolve) => {
-      if (socket.destroyed || open.size >= STREAMS_MAX) return resolve(0);
+      if (socket.destroyed) return resolve(0);
+      if (open.size >= STREAMS_MAX) return resolve(NOT_SENT);
       const frame = Buffer.from(GET, "hex");
       last += 2;
       frame.writeUInt32BE(last, 5);

@@ -13,7 +13,7 @@ import { createWebService, startWebCluster } from "./browser-paths.ts";
 import { CpuQuota } from "./cpu-quota.ts";
 import { createCertificate } from "./ingress-routes.ts";
 import { createCountReporter } from "./report.ts";
-import { createHttp1Client, createHttp2Client, type Send } from "./shedding-clients.ts";
+import { createHttp1Client, createHttp2Client, NOT_SENT, type Send } from "./shedding-clients.ts";
 import { percentile } from "./statistics.ts";
 import { pssMegabytes } from "./usage.ts";
 
@@ -82,11 +82,12 @@ async function overload(
     [200, "served"],
     [503, "got 503"],
     [0, "no response"],
+    [NOT_SENT, "not sent"],
   ] as const) {
     const times = flood.filter((it) => it.status === status).map(({ tookMs }) => tookMs);
     const share = (100 * times.length) / flood.length;
     count(`${name}: ${what}`, "%", share, status === 200 ? "higher" : "lower");
-    if (status === 0 || times.length === 0) continue;
+    if (status <= 0 || times.length === 0) continue;
     count(`${name}: ${what}, median`, "ms", percentile(times, 0.5));
     count(`${name}: ${what}, 99th percentile`, "ms", percentile(times, 0.99));
   }
