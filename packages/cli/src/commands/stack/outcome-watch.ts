@@ -9,7 +9,7 @@ export type RolloutsEnd =
   | { readonly kind: "complete" }
   /** `key` names the service in the Compose file. */
   | { readonly kind: "failed"; readonly key: string }
-  /** The service was changed or removed: by hand, by a later deployment, or by an automatic rollback. */
+  /** The service was changed or removed: by hand, by a later deployment, or by a rollback. */
   | { readonly kind: "changed"; readonly service: string }
   /** It timed out, or the cluster did not respond. */
   | { readonly kind: "stopped" };
