@@ -4,6 +4,7 @@ import type { YamlTree } from "@skein/common/compose/tree";
 import type { SiteEntry } from "@skein/common/model/site";
 import { fail } from "@skein/common/result";
 import { planStackDeployment } from "@skein/manager/api/stack/deploy";
+import type { StackRequest } from "@skein/manager/api/stack/types";
 import type { Command } from "@skein/manager/store/command";
 import type { ClusterView } from "@skein/manager/store/view";
 import { SHOP_HOST } from "./ingress.ts";
@@ -36,11 +37,18 @@ export function planDeploy(
   siteEntries: readonly SiteEntry[],
 ): Command {
   const compose = file as YamlTree;
+  const request = { name: STACK.name, compose, contents: undefined, note: "deployed", siteEntries };
+  return must(planRequest(view, newId, request), "a change");
+}
+
+/** Undefined if there is nothing to write. */
+export function planRequest(
+  view: ClusterView,
+  newId: () => string,
+  request: StackRequest,
+): Command | undefined {
   const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
-  const plan = planStackDeployment(
-    { name: STACK.name, compose, contents: undefined, note: "deployed", siteEntries },
-    { view, newId, secrets, defaultDirectory: "/" },
-  );
+  const plan = planStackDeployment(request, { view, newId, secrets, defaultDirectory: "/" });
   if (!plan.ok) throw new Error(plan.error.message);
-  return must(plan.value.command, "a change");
+  return plan.value.command;
 }

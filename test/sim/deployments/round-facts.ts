@@ -1,0 +1,40 @@
+/** What the attempts of a round mean for the checks. The manual's exceptions are all here. */
+import { isTrialOpen } from "@skein/common/model/trial";
+import type { Action } from "./rounds.ts";
+import type { Attempt } from "./shop-operator.ts";
+import { readVersion } from "./shop-versions.ts";
+import type { Role } from "./sim-shop.ts";
+
+export function hasAction(attempts: readonly Attempt[], ...kinds: Action["kind"][]): boolean {
+  return attempts.some(({ action }) => kinds.includes(action.kind));
+}
+
+export function isAbout({ action }: Attempt, role: Role): boolean {
+  return "role" in action && action.role === role;
+}
+
+export function writesStack({ command }: Attempt): boolean {
+  return command?.kind === "write-stack";
+}
+
+/** True if the action takes its service out of a running deployment. */
+export function isLeaving({ action, command }: Attempt): boolean {
+  if (command === undefined) return false;
+  if (action.kind === "scale") return action.replicas === 0;
+  return ["service rollback", "remove", "overwrite"].includes(action.kind);
+}
+
+/** True if the service had a deployment's version on trial. */
+export function isDuringTrial({ service, revision }: Attempt): boolean {
+  return revision?.outcome === "deploying" && isTrialOpen(service?.trial) && !service.held;
+}
+
+/** True if the operator's own command may have put this faulty version in force, or left it so. */
+export function isChosen(attempts: readonly Attempt[], role: Role, version: number): boolean {
+  return attempts.some((attempt) => {
+    const { action, command } = attempt;
+    if (!isAbout(attempt, role) || command?.kind !== "update-service") return false;
+    if (action.kind === "scale") return action.replicas === 0;
+    return action.kind === "service rollback" && readVersion(command.spec.task) === version;
+  });
+}
