@@ -108,7 +108,8 @@ function checkRole(state: RestState, role: ServerRole): void {
 
 function replaces(next: Attempt, earlier: Attempt): boolean {
   if (next.service === undefined || next.service.id !== earlier.service?.id) return false;
-  return isLeaving(next) || (next.action.kind === "scale" && earlier.action.kind === "scale");
+  const { kind } = next.action;
+  return isLeaving(next) || kind === "service rollback" || (kind === "scale" && earlier.action.kind === kind);
 }
 
 /** The change is still there. One that left its deployment has made that fail. */
@@ -143,6 +144,8 @@ function isKept(state: RestState, attempt: Attempt, { id, spec }: Service): bool
         .filter(({ taskId }) => state.view.tasks.get(taskId)?.serviceId === id)
         .every(({ taskId }) => (state.startTimes.get(taskId) ?? 0) >= at);
     default:
+      // A rollback that stays on the new version shares its fate.
+      if (!isLeaving(attempt)) return true;
       return (
         command?.kind === "update-service" &&
         readVersion(command.spec.task) === readVersion(spec.task)

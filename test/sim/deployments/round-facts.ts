@@ -21,7 +21,9 @@ export function writesStack({ command }: Attempt): boolean {
 export function isLeaving({ action, command }: Attempt): boolean {
   if (command === undefined) return false;
   if (action.kind === "scale") return action.replicas === 0;
-  return ["service rollback", "remove", "overwrite"].includes(action.kind);
+  // After a restart on trial, the previous spec has the new version too.
+  if (action.kind === "service rollback") return command.kind === "update-service" && command.rollback;
+  return action.kind === "remove" || action.kind === "overwrite";
 }
 
 /** True if the service had a deployment's version on trial. */
@@ -35,6 +37,6 @@ export function isChosen(attempts: readonly Attempt[], role: Role, version: numb
     const { action, command } = attempt;
     if (!isAbout(attempt, role) || command?.kind !== "update-service") return false;
     if (action.kind === "scale") return action.replicas === 0;
-    return action.kind === "service rollback" && readVersion(command.spec.task) === version;
+    return command.rollback && readVersion(command.spec.task) === version;
   });
 }

@@ -8,7 +8,7 @@
  */
 import { assert } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
-import type { Task } from "@skein/common/model/task";
+import { slotKey } from "@skein/common/model/task";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
@@ -97,10 +97,11 @@ export class SafetyChecks {
   #checkSlots(view: ClusterView): void {
     const before = this.#slots;
     this.#slots = new Map();
-    for (const { id, taskId } of view.slots.list()) {
-      const task: Task | undefined = taskId && view.tasks.get(taskId);
+    for (const { serviceId, slot, taskId } of view.slots.list()) {
+      const task = taskId && view.tasks.get(taskId);
       if (task === undefined || readRole(task.spec) !== "web") continue;
       const version = readVersion(task.spec);
+      const id = slotKey(serviceId, slot);
       const last = before.get(id);
       const isTaken = last !== undefined && this.#versions.getBadRole(last.version) !== "web";
       this.#slots.set(id, last?.version === version ? last : { version, isTaken });

@@ -4,9 +4,10 @@ import type { YamlTree } from "@skein/common/compose/tree";
 import type { Service } from "@skein/common/model/service";
 import type { StackRevision } from "@skein/common/model/stack";
 import { serviceSpecToEngine } from "@skein/manager/api/engine/service";
-import { adaptDirectUpdate } from "@skein/manager/api/held-changes";
 import { buildServiceUpdate, createNameResolvers } from "@skein/manager/api/services";
 import { buildRollbackRequest } from "@skein/manager/api/stack/deploy";
+import { adaptDirectUpdate } from "@skein/manager/api/stack/direct-updates";
+import { findServiceRollback } from "@skein/manager/api/stack/repeats";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
 import type { Command } from "@skein/manager/store/command";
 import { versionConflict } from "@skein/manager/store/errors";
@@ -146,6 +147,7 @@ function planServiceAction(
   if (action.kind === "remove") return { kind: "remove-service", serviceId: service.id };
   const isRollback = action.kind === "service rollback";
   if (isRollback && service.previousSpec === undefined) return undefined;
+  if (isRollback && findServiceRollback(view, service) === "running") return undefined;
 
   const update = buildServiceUpdate(service, {
     body: editBody(service, action, mark),
@@ -155,7 +157,7 @@ function planServiceAction(
     names: createNameResolvers(view, service.spec.task.process.image),
   });
   if (!update.ok) throw new Error(update.error.message);
-  return adaptDirectUpdate(view, service, update.value).command;
+  return adaptDirectUpdate(view, service, update.value, { defaultDirectory: "/" }).command;
 }
 
 /** Changes the inspected spec, as a client does. */
