@@ -1,7 +1,7 @@
 /**
  * Runs one seed of the deployment simulator. In each round, an operator starts two or three
- * commands or faults without waiting for the earlier ones. Once the stack is at rest and checked,
- * a good deployment must repair whatever the round has left.
+ * commands or faults without waiting for the earlier ones. The stack is then checked at rest.
+ * A good deployment must repair whatever the operator has left broken.
  */
 import { isSupervised } from "@skein/common/model/stack";
 import { isTrialOpen } from "@skein/common/model/trial";
@@ -61,6 +61,7 @@ export function runDeploymentSeed(options: DeploymentSeedOptions): SeedReport {
       begun.push(round);
       run.play(round);
     }
+    run.deployGoodVersion();
   } catch (cause) {
     const error = new SeedError(cause, trace);
     const lines = [{ seed, shape }, ...begun].map((row) => JSON.stringify(row));
@@ -92,7 +93,7 @@ class DeploymentRun {
   }
 
   start(): void {
-    this.#deployGoodVersion();
+    this.deployGoodVersion();
     this.shop.startVisitors(VISIT_PAUSE_MS);
     this.shop.world.run(REST_MS);
   }
@@ -109,11 +110,12 @@ class DeploymentRun {
     this.#checkAtRest();
     this.#safety?.endRound();
 
+    const needsRepair = this.#operator.attempts.some(isLeaving);
     this.#operator.activateNodes();
-    this.#deployGoodVersion();
+    if (needsRepair) this.deployGoodVersion();
   }
 
-  #deployGoodVersion(): void {
+  deployGoodVersion(): void {
     this.#operator.perform({ kind: "deploy", migrationMs: 100 });
     this.#checkAtRest();
   }
