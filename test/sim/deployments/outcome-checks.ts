@@ -97,7 +97,7 @@ function checkRole(state: RestState, role: ServerRole): void {
   const version = readVersion(spec.task);
   assert(held === undefined, () => `a change of ${role} is still held`);
   if (versions.getBadRole(version) === role) {
-    assert(isChosen(attempts, role, version), () => `faulty v${version} of ${role} stays`);
+    assert(isChosen(attempts, role, version) || versions.isExcused(version), () => `faulty v${version} of ${role} stays`);
     return;
   }
 

@@ -1,4 +1,4 @@
-/** What the attempts of a round mean for the checks. The manual's exceptions are all here. */
+/** What the attempts of a round mean for the checks. */
 import { isTrialOpen } from "@skein/common/model/trial";
 import type { Action } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";

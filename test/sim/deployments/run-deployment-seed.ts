@@ -3,6 +3,7 @@
  * commands or faults without waiting for the earlier ones. The stack is then checked at rest.
  * A good deployment must repair whatever the operator has left broken.
  */
+import type { Service } from "@skein/common/model/service";
 import { isSupervised } from "@skein/common/model/stack";
 import { isTrialOpen } from "@skein/common/model/trial";
 import { getRollout } from "@skein/manager/leader/orchestrator/rollout";
@@ -110,7 +111,7 @@ class DeploymentRun {
     this.#checkAtRest();
     this.#safety?.endRound();
 
-    const needsRepair = this.#operator.attempts.some(isLeaving);
+    const needsRepair = this.#operator.attempts.some(isLeaving) || listActiveServices(this.#operator.waitForLeader()).some((service) => this.#isFaulty(service));
     this.#operator.activateNodes();
     if (needsRepair) this.deployGoodVersion();
   }
@@ -163,10 +164,12 @@ class DeploymentRun {
     if (this.shop.listVersions().some((row) => row.startsWith("migrate"))) return false;
     return listActiveServices(view).every((service) => {
       const rollout = getRollout(view, service, manager.storeNow());
-      const { task } = service.spec;
-      const isFaulty = this.#versions.getBadRole(readVersion(task)) === readRole(task);
-      return isFaulty || (rollout.current ?? rollout).state !== "progressing";
+      return this.#isFaulty(service) || (rollout.current ?? rollout).state !== "progressing";
     });
+  }
+
+  #isFaulty({ spec: { task } }: Service): boolean {
+    return this.#versions.getBadRole(readVersion(task)) === readRole(task);
   }
 
   #count(attempt: Attempt): void {

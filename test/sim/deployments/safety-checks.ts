@@ -2,11 +2,12 @@
  * What must hold throughout a round. Each check runs at every event that could break it.
  *
  *   - Two singletons never run at once, whatever their names.
- *   - Only a forced restart stops a migration, and no version starts before its migration has ended.
+ *   - Only a forced restart or a drain of its own node stops a migration.
+ *   - No version starts before its migration has succeeded.
  *   - Until a migration has ended, deploying stops no server and costs no request.
  *   - A faulty version takes at most one slot from a good one, goes back soon, and never succeeds.
  */
-import { assert } from "@skein/common/assert";
+import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import { slotKey } from "@skein/common/model/task";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
@@ -33,10 +34,12 @@ export class SafetyChecks {
   readonly #operator: ShopOperator;
   readonly #versions: ShopVersions;
   readonly #migrations: SimTaskProcess[] = [];
-  /** When each faulty version first ran in this round. */
+  /** When each faulty version that is in force began to run. */
   readonly #badSince = new Map<number, number>();
   /** The version of each slot's task, and whether it took the slot from a good version. */
   #slots = new Map<string, { readonly version: number; readonly isTaken: boolean }>();
+  /** The migrations that a drain has stopped. */
+  readonly #drained = new Set<TaskId>();
   #index = 0;
   #round: { readonly migrations: number; readonly lost: number } | undefined;
 
@@ -46,7 +49,7 @@ export class SafetyChecks {
     this.#versions = versions;
 
     const random = shop.random.fork("stops");
-    for (const { machine } of shop.world.workers) {
+    for (const [worker, { machine }] of shop.world.workers.entries()) {
       const { began } = machine;
       machine.began = (spec) => {
         began?.(spec);
@@ -56,7 +59,7 @@ export class SafetyChecks {
         prepare: () => undefined,
         start: () => undefined,
         getStopMs: (spec) => {
-          if (machine.processes.get(spec.taskId)?.state === "running") this.#checkStop(spec);
+          if (machine.processes.get(spec.taskId)?.state === "running") this.#checkStop(spec, worker);
           return random.below(STOP_MS_MAX);
         },
       };
@@ -70,7 +73,6 @@ export class SafetyChecks {
 
   beginRound(): void {
     this.#round = { migrations: this.#migrations.length, lost: this.#shop.lost };
-    this.#badSince.clear();
   }
 
   endRound(): void {
@@ -78,7 +80,7 @@ export class SafetyChecks {
   }
 
   hasLostMigration(): boolean {
-    return this.#migrations.slice(this.#round?.migrations).some(({ isLost }) => isLost);
+    return this.#migrations.slice(this.#round?.migrations).some(({ isLost, spec }) => isLost || this.#drained.has(spec.taskId));
   }
 
   /** For each log entry, on the manager that applies it first. */
@@ -140,7 +142,7 @@ export class SafetyChecks {
     );
   }
 
-  #checkStop({ env, taskId }: RunSpec): void {
+  #checkStop({ env, taskId }: RunSpec, worker: number): void {
     const what = `${env["ROLE"]} v${env["V"]}`;
     this.#shop.world.note(`${what} is stopped: ${taskId}`);
 
@@ -148,8 +150,11 @@ export class SafetyChecks {
       assert(!this.#isOnlyMigrating(), () => `${what} was stopped before a migration had ended`);
       return;
     }
-    const isForced = this.#operator.attempts.some((attempt) => isAbout(attempt, "migrate"));
-    assert(isForced, () => `${what} was cut short`);
+    const { attempts } = this.#operator;
+    const isDrained = attempts.some(({ action }) => action.kind === "drain" && action.worker === worker);
+    const isForced = attempts.some((attempt) => isAbout(attempt, "migrate"));
+    assert(isDrained || isForced, () => `${what} was cut short`);
+    if (isDrained) this.#drained.add(taskId);
   }
 
   #checkTimes(): void {
@@ -159,14 +164,29 @@ export class SafetyChecks {
     if (view === undefined) return;
 
     const { attempts } = this.#operator;
+    if (hasAction(attempts, "reboot")) this.#excuseErrors();
+
+    const specs = listActiveServices(view).map(({ spec }) => spec.task);
     const limitMs =
       VERDICT_MS_MAX + (hasAction(attempts, "reboot", "election") ? RECOVERY_MS_MAX : 0);
-    for (const { spec } of listActiveServices(view)) {
-      const [role, version] = [readRole(spec.task), readVersion(spec.task)];
-      const since = this.#badSince.get(version);
-      if (since === undefined || role === "migrate" || !this.#mustGoBack(role, version)) continue;
+    for (const [version, since] of this.#badSince) {
+      const role = must(this.#versions.getBadRole(version), "a faulty role");
+      if (!specs.some((task) => readRole(task) === role && readVersion(task) === version)) {
+        this.#badSince.delete(version);
+        continue;
+      }
+      if (role === "migrate" || !this.#mustGoBack(role, version)) continue;
       const ms = world.clock.now() - Math.max(since, attempts.at(-1)?.at ?? 0);
       assert(ms <= limitMs, () => `faulty v${version} of ${role} is in force after ${ms} ms`);
+    }
+  }
+
+  /** Without an old task to compare with, a node that goes down excuses the site's errors. */
+  #excuseErrors(): void {
+    const running = new Set(this.#shop.listVersions().filter((row) => row.startsWith("web")));
+    for (const version of this.#badSince.keys()) {
+      const isAlone = running.size === 1 && running.has(`web ${version}`);
+      if (isAlone && this.#versions.getProgram("web", version).onRequest) this.#versions.excuse(version);
     }
   }
 
@@ -179,12 +199,12 @@ export class SafetyChecks {
   }
 
   #mustFail(version: number): boolean {
-    return this.#versions.getBadRole(version) !== undefined;
+    return this.#versions.getBadRole(version) !== undefined && !this.#versions.isExcused(version);
   }
 
   #mustGoBack(role: Role, version: number): boolean {
     const isBad = this.#versions.getBadRole(version) === role;
-    return isBad && !isChosen(this.#operator.attempts, role, version);
+    return isBad && this.#mustFail(version) && !isChosen(this.#operator.attempts, role, version);
   }
 }
 
