@@ -6,6 +6,7 @@ import {
   REMOVAL_BUGS,
   TIMEOUT_BUGS,
 } from "./cluster-bugs.ts";
+import { DEPLOYMENT_BUGS } from "./deployment-bugs.ts";
 import { MEMBERSHIP_BUGS } from "./membership-bugs.ts";
 import { ORCHESTRATOR_BUGS } from "./orchestrator-bugs.ts";
 import type { PlantedBug } from "./planted-bug.ts";
@@ -28,6 +29,7 @@ export const PLANTED_BUGS: readonly {
   { area: "agent", bugs: AGENT_BUGS },
   { area: "timeouts", bugs: TIMEOUT_BUGS },
   { area: "orchestrator", bugs: ORCHESTRATOR_BUGS },
+  { area: "deployments", bugs: DEPLOYMENT_BUGS },
   { area: "volumes", bugs: VOLUME_BUGS },
   { area: "volume sets", bugs: SET_BUGS },
 ];

@@ -26,6 +26,8 @@ export type Hunt =
   | { readonly kind: "volume simulator"; readonly seeds: number }
   /** The whole cluster with moves, promotions and restores, with seeds 1 to `seeds`. */
   | { readonly kind: "set simulator"; readonly seeds: number }
+  /** The whole cluster with commands and faults during deployments, with seeds 1 to `seeds`. */
+  | { readonly kind: "deployment simulator"; readonly seeds: number }
   /** The Raft state machine alone, under random message faults, crashes and pauses (a "storm"). */
   | { readonly kind: "storm"; readonly seeds: number }
   /** Mocha files, for bugs that the simulators find slowly or not at all. */

@@ -2,7 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
-import type { StackRevision } from "@skein/common/model/stack";
+import { findLastFailure, type StackRevision } from "@skein/common/model/stack";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
 import { isDeepEqual } from "@skein/manager/store/compare";
 import type { ClusterView } from "@skein/manager/store/view";
@@ -93,15 +93,30 @@ function checkRole(state: RestState, role: ServerRole): void {
   if (isRemoved && services.length === 0) return;
   assert(services.length === 1, () => `${services.length} services have the role ${role}`);
 
-  const { spec, held } = must(services[0], "a service");
+  const { spec, held, updateStatus } = must(services[0], "a service");
   const version = readVersion(spec.task);
   assert(held === undefined, () => `a change of ${role} is still held`);
   if (versions.getBadRole(version) === role) {
-    assert(isChosen(attempts, role, version) || versions.isExcused(version), () => `faulty v${version} of ${role} stays`);
+    assert(
+      isChosen(attempts, role, version) || versions.isExcused(version),
+      () => `faulty v${version} of ${role} stays`,
+    );
     return;
   }
 
   const running = processes.filter(({ env }) => env["ROLE"] === role).map(({ env }) => env["V"]);
+  // A kept service that depends on the failed one pauses, and its old tasks keep serving.
+  const { undo = [] } = findLastFailure(state.view.stacks.list()[0]?.revisions ?? []) ?? {};
+  const isKept = undo.some((row) => row.service === spec.name && row.isKept);
+  if (isKept && updateStatus?.state === "paused") {
+    const areGood = running.every((row) => versions.getBadRole(Number(row)) !== role);
+    assert(
+      areGood && running.length >= countReplicas(spec),
+      () => `${role} paused with [${running}]`,
+    );
+    return;
+  }
+
   const wanted = Array.from({ length: countReplicas(spec) }, () => String(version));
   assert(isDeepEqual(running, wanted), () => `${role} runs [${running}], and not [${wanted}]`);
 }
@@ -109,7 +124,11 @@ function checkRole(state: RestState, role: ServerRole): void {
 function replaces(next: Attempt, earlier: Attempt): boolean {
   if (next.service === undefined || next.service.id !== earlier.service?.id) return false;
   const { kind } = next.action;
-  return isLeaving(next) || kind === "service rollback" || (kind === "scale" && earlier.action.kind === kind);
+  return (
+    isLeaving(next) ||
+    kind === "service rollback" ||
+    (kind === "scale" && earlier.action.kind === kind)
+  );
 }
 
 /** The change is still there. One that left its deployment has made that fail. */
@@ -127,10 +146,13 @@ function checkChangeByHand(
   // A held change replaces an update, which warns of that. A rename replaces the whole service.
   const service = before && state.view.services.get(before.id);
   if (service === undefined || service.removed || before?.held || service.job) return;
-  assert(isKept(state, attempt, service), () => `"${action.kind}" of ${service.spec.name} is lost`);
+  assert(
+    isInForce(state, attempt, service),
+    () => `"${action.kind}" of ${service.spec.name} is lost`,
+  );
 }
 
-function isKept(state: RestState, attempt: Attempt, { id, spec }: Service): boolean {
+function isInForce(state: RestState, attempt: Attempt, { id, spec }: Service): boolean {
   const { action, mark, command, at } = attempt;
   switch (action.kind) {
     case "env":

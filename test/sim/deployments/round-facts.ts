@@ -22,7 +22,8 @@ export function isLeaving({ action, command }: Attempt): boolean {
   if (command === undefined) return false;
   if (action.kind === "scale") return action.replicas === 0;
   // After a restart on trial, the previous spec has the new version too.
-  if (action.kind === "service rollback") return command.kind === "update-service" && command.rollback;
+  if (action.kind === "service rollback")
+    return command.kind === "update-service" && command.rollback;
   return action.kind === "remove" || action.kind === "overwrite";
 }
 

@@ -111,7 +111,10 @@ class DeploymentRun {
     this.#checkAtRest();
     this.#safety?.endRound();
 
-    const needsRepair = this.#operator.attempts.some(isLeaving) || listActiveServices(this.#operator.waitForLeader()).some((service) => this.#isFaulty(service));
+    const isBroken = (service: Service): boolean =>
+      this.#isFaulty(service) || service.updateStatus?.state === "paused";
+    const services = listActiveServices(this.#operator.waitForLeader());
+    const needsRepair = this.#operator.attempts.some(isLeaving) || services.some(isBroken);
     this.#operator.activateNodes();
     if (needsRepair) this.deployGoodVersion();
   }

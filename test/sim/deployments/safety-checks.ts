@@ -59,7 +59,8 @@ export class SafetyChecks {
         prepare: () => undefined,
         start: () => undefined,
         getStopMs: (spec) => {
-          if (machine.processes.get(spec.taskId)?.state === "running") this.#checkStop(spec, worker);
+          if (machine.processes.get(spec.taskId)?.state === "running")
+            this.#checkStop(spec, worker);
           return random.below(STOP_MS_MAX);
         },
       };
@@ -80,7 +81,9 @@ export class SafetyChecks {
   }
 
   hasLostMigration(): boolean {
-    return this.#migrations.slice(this.#round?.migrations).some(({ isLost, spec }) => isLost || this.#drained.has(spec.taskId));
+    return this.#migrations
+      .slice(this.#round?.migrations)
+      .some(({ isLost, spec }) => isLost || this.#drained.has(spec.taskId));
   }
 
   /** For each log entry, on the manager that applies it first. */
@@ -151,7 +154,9 @@ export class SafetyChecks {
       return;
     }
     const { attempts } = this.#operator;
-    const isDrained = attempts.some(({ action }) => action.kind === "drain" && action.worker === worker);
+    const isDrained = attempts.some(
+      ({ action }) => action.kind === "drain" && action.worker === worker,
+    );
     const isForced = attempts.some((attempt) => isAbout(attempt, "migrate"));
     assert(isDrained || isForced, () => `${what} was cut short`);
     if (isDrained) this.#drained.add(taskId);
@@ -186,7 +191,8 @@ export class SafetyChecks {
     const running = new Set(this.#shop.listVersions().filter((row) => row.startsWith("web")));
     for (const version of this.#badSince.keys()) {
       const isAlone = running.size === 1 && running.has(`web ${version}`);
-      if (isAlone && this.#versions.getProgram("web", version).onRequest) this.#versions.excuse(version);
+      if (isAlone && this.#versions.getProgram("web", version).onRequest)
+        this.#versions.excuse(version);
     }
   }
 
