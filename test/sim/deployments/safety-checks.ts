@@ -40,6 +40,8 @@ export class SafetyChecks {
   #slots = new Map<string, { readonly version: number; readonly isTaken: boolean }>();
   /** The migrations that a drain has stopped. */
   readonly #drained = new Set<TaskId>();
+  /** By revision number. */
+  readonly #outcomes = new Map<number, string | undefined>();
   #index = 0;
   #round: { readonly migrations: number; readonly lost: number } | undefined;
 
@@ -92,9 +94,14 @@ export class SafetyChecks {
     this.#index = view.index;
 
     for (const revision of view.stacks.list()[0]?.revisions ?? []) {
+      if (this.#outcomes.get(revision.number) === revision.outcome) continue;
+      this.#outcomes.set(revision.number, revision.outcome);
       const version = readRevisionVersion(revision);
-      const isWrong = revision.outcome === "succeeded" && this.#mustFail(version);
-      assert(!isWrong, () => `revision ${revision.number} succeeded with faulty v${version}`);
+      const { number, outcome, failure = {} } = revision;
+      this.#shop.world.note(`revision ${number}, v${version}: ${outcome} ${JSON.stringify(failure)}`);
+
+      const isWrong = outcome === "succeeded" && this.#mustFail(version);
+      assert(!isWrong, () => `revision ${number} succeeded with faulty v${version}`);
     }
     this.#checkSlots(view);
   }
