@@ -98,7 +98,9 @@ export class SafetyChecks {
       this.#outcomes.set(revision.number, revision.outcome);
       const version = readRevisionVersion(revision);
       const { number, outcome, failure = {} } = revision;
-      this.#shop.world.note(`revision ${number}, v${version}: ${outcome} ${JSON.stringify(failure)}`);
+      this.#shop.world.note(
+        `revision ${number}, v${version}: ${outcome} ${JSON.stringify(failure)}`,
+      );
 
       const isWrong = outcome === "succeeded" && this.#mustFail(version);
       assert(!isWrong, () => `revision ${number} succeeded with faulty v${version}`);
