@@ -32,6 +32,12 @@ export function isDuringTrial({ service, revision }: Attempt): boolean {
   return revision?.outcome === "deploying" && isTrialOpen(service?.trial) && !service.held;
 }
 
+/** True if no working site was there to compare with. A running deployment passes its own on. */
+export function lacksBaseline(attempt: Attempt): boolean {
+  const isInherited = attempt.revision?.outcome === "deploying";
+  return writesStack(attempt) && attempt.isSiteDown && !isInherited;
+}
+
 /** True if the operator's own command may have put this faulty version in force, or left it so. */
 export function isChosen(attempts: readonly Attempt[], role: Role, version: number): boolean {
   return attempts.some((attempt) => {

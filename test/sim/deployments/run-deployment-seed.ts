@@ -13,6 +13,7 @@ import { SeedError, type SeedReport } from "../report.ts";
 import { SimRandom } from "../sim-random.ts";
 import { SafetyChecks as ClusterChecks } from "../world/checks.ts";
 import { nodesReady } from "../world/run-seed.ts";
+import type { SimTaskProcess } from "../world/sim-engine.ts";
 import { checkRepeatedRollback, checkRest } from "./outcome-checks.ts";
 import { isDuringTrial, isLeaving } from "./round-facts.ts";
 import { drawRound, drawShape, type Round, type ShopShape, type Step } from "./rounds.ts";
@@ -23,7 +24,7 @@ import { SimShop } from "./sim-shop.ts";
 
 const ROUNDS = 4;
 const VISIT_PAUSE_MS = 100;
-/** How long nothing must be in progress. It covers a task's stop. */
+/** How long nothing must be in progress. */
 const REST_MS = 1500;
 
 const SITUATIONS = [
@@ -164,7 +165,9 @@ class DeploymentRun {
 
     const { view } = manager;
     if (view.stacks.list().some(isSupervised)) return false;
-    if (this.shop.listVersions().some((row) => row.startsWith("migrate"))) return false;
+    const isEnding = ({ spec }: SimTaskProcess): boolean =>
+      spec.env["ROLE"] === "migrate" || view.tasks.get(spec.taskId)?.desired !== "running";
+    if (world.workers.some(({ machine }) => machine.running().some(isEnding))) return false;
     return listActiveServices(view).every((service) => {
       const rollout = getRollout(view, service, manager.storeNow());
       return this.#isFaulty(service) || (rollout.current ?? rollout).state !== "progressing";

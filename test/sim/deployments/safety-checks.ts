@@ -15,16 +15,23 @@ import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
 import { repeat } from "./ingress.ts";
-import { hasAction, isAbout, isChosen } from "./round-facts.ts";
+import { hasAction, isAbout, isChosen, lacksBaseline } from "./round-facts.ts";
 import { TRIAL_MS } from "./rounds.ts";
-import { type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
-import { readRevisionVersion, readRole, readVersion, type ShopVersions } from "./shop-versions.ts";
+import { findService, type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
+import {
+  countReplicas,
+  readRevisionVersion,
+  readRole,
+  readVersion,
+  type ShopVersions,
+} from "./shop-versions.ts";
 import type { Role, SimShop } from "./sim-shop.ts";
 
 /** A trial, and the time in which a rollback collects its evidence. */
 const VERDICT_MS_MAX = TRIAL_MS + 8000;
 /** Covers a reboot, an election and a singleton's lease. */
 const RECOVERY_MS_MAX = 40_000;
+const CRASH_LOOP_STARTS = 3;
 const STOP_MS_MAX = 400;
 
 export class SafetyChecks {
@@ -42,6 +49,8 @@ export class SafetyChecks {
   readonly #drained = new Set<TaskId>();
   /** By revision number. */
   readonly #outcomes = new Map<number, string | undefined>();
+  /** The role and version of each process that began: "web 1". */
+  readonly #starts: string[] = [];
   #index = 0;
   #round: { readonly migrations: number; readonly lost: number } | undefined;
 
@@ -102,6 +111,9 @@ export class SafetyChecks {
         `revision ${number}, v${version}: ${outcome} ${JSON.stringify(failure)}`,
       );
 
+      const isLeftInPlace = outcome === "failed" && !revision.failure?.undo;
+      if (outcome === "succeeded" || isLeftInPlace) this.#excuseCrashes(view, version);
+
       const isWrong = outcome === "succeeded" && this.#mustFail(version);
       assert(!isWrong, () => `revision ${number} succeeded with faulty v${version}`);
     }
@@ -132,6 +144,7 @@ export class SafetyChecks {
     const { world } = this.#shop;
     const [role, version] = [spec.env["ROLE"], Number(spec.env["V"])];
     world.note(`${role} v${version} starts: ${spec.taskId}`);
+    this.#starts.push(`${role} ${version}`);
     this.startTimes.set(spec.taskId, world.clock.now());
     if (this.#versions.getBadRole(version) === role && !this.#badSince.has(version))
       this.#badSince.set(version, world.clock.now());
@@ -178,7 +191,7 @@ export class SafetyChecks {
     if (view === undefined) return;
 
     const { attempts } = this.#operator;
-    if (hasAction(attempts, "reboot")) this.#excuseErrors();
+    if (hasAction(attempts, "reboot") || attempts.some(lacksBaseline)) this.#excuseErrors();
 
     const specs = listActiveServices(view).map(({ spec }) => spec.task);
     const limitMs =
@@ -195,7 +208,7 @@ export class SafetyChecks {
     }
   }
 
-  /** Without an old task to compare with, a node that goes down excuses the site's errors. */
+  /** Without an old task to compare with, errors count only if the site and its nodes were up. */
   #excuseErrors(): void {
     const running = new Set(this.#shop.listVersions().filter((row) => row.startsWith("web")));
     for (const version of this.#badSince.keys()) {
@@ -203,6 +216,21 @@ export class SafetyChecks {
       if (isAlone && this.#versions.getProgram("web", version).onRequest)
         this.#versions.excuse(version);
     }
+  }
+
+  /** A new or renamed service has no trial, so only a crash loop fails it. */
+  #excuseCrashes(view: ClusterView, version: number): void {
+    const role = this.#versions.getBadRole(version);
+    if (!role || role === "migrate" || !this.#versions.getProgram(role, version).crashesAfterMs)
+      return;
+
+    const service = findService(view, role);
+    const specs = service ? [service, ...(service.history ?? [])] : [];
+    if (!service || specs.some(({ spec }) => readVersion(spec.task) !== version)) return;
+
+    const startsMax = CRASH_LOOP_STARTS * countReplicas(service.spec);
+    const starts = this.#starts.filter((row) => row === `${role} ${version}`);
+    if (starts.length <= startsMax) this.#versions.excuse(version);
   }
 
   #isOnlyMigrating(): boolean {

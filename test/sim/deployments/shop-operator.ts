@@ -27,6 +27,7 @@ export interface Attempt {
   /** Unique in a run. It is the value of a new variable or label. */
   readonly mark: string;
   readonly at: number;
+  readonly isSiteDown: boolean;
   readonly revision: StackRevision | undefined;
   /** The service that the action is about. */
   readonly service: Service | undefined;
@@ -60,7 +61,8 @@ export class ShopOperator {
       const service = "role" in action ? findService(view, action.role) : undefined;
       const revision = view.stacks.list()[0]?.revisions.at(-1);
       const command = this.#plan(view, { action, mark, service });
-      const attempt: Attempt = { action, mark, at: world.clock.now(), revision, service, command };
+      const seen = { at: world.clock.now(), isSiteDown: this.#shop.isDown, revision, service };
+      const attempt: Attempt = { action, mark, ...seen, command };
       this.attempts.push(attempt);
       world.note(`operator: ${JSON.stringify(action)}: ${command?.kind ?? "no write"}`);
 

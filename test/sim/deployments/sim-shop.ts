@@ -34,6 +34,8 @@ export class SimShop {
   readonly poller: SimPoller;
   /** How many visitors' requests have failed. */
   lost = 0;
+  /** Whether the last one has. */
+  isDown = false;
   readonly #programs = new Map<TaskId, { node: SimNode; fault: ProgramFault }>();
   /** By data plane, so that a reboot clears the counters. */
   readonly #ingresses = new Map<object, SimIngress>();
@@ -62,7 +64,8 @@ export class SimShop {
       () => pauseMs,
       () => {
         const entry = this.#getIngress(this.random.pick(this.world.workers));
-        if (entry?.send({ client: "visitor", target: "/" }) === false) this.lost += 1;
+        this.isDown = entry?.send({ client: "visitor", target: "/" }) === false;
+        if (this.isDown) this.lost += 1;
       },
     );
   }
