@@ -6,6 +6,7 @@
 import type { Service } from "@skein/common/model/service";
 import { isSupervised } from "@skein/common/model/stack";
 import { isTrialOpen } from "@skein/common/model/trial";
+import { countRunningTasks } from "@skein/manager/leader/orchestrator/dependencies";
 import { getRollout } from "@skein/manager/leader/orchestrator/rollout";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
 import type { Manager } from "@skein/manager/manager";
@@ -19,7 +20,7 @@ import { isDuringTrial, isLeaving } from "./round-facts.ts";
 import { drawRound, drawShape, type Round, type ShopShape, type Step } from "./rounds.ts";
 import { SafetyChecks } from "./safety-checks.ts";
 import { type Attempt, ShopOperator } from "./shop-operator.ts";
-import { readRole, readVersion, ShopVersions } from "./shop-versions.ts";
+import { countReplicas, readRole, readVersion, ShopVersions } from "./shop-versions.ts";
 import { SimShop } from "./sim-shop.ts";
 
 const ROUNDS = 4;
@@ -170,7 +171,11 @@ class DeploymentRun {
     if (world.workers.some(({ machine }) => machine.running().some(isEnding))) return false;
     return listActiveServices(view).every((service) => {
       const rollout = getRollout(view, service, manager.storeNow());
-      return this.#isFaulty(service) || (rollout.current ?? rollout).state !== "progressing";
+      const { state } = rollout.current ?? rollout;
+      // A replaced task runs on for a few seconds after its rollout is complete.
+      const running = countRunningTasks(view, service);
+      const hasSpare = state === "complete" && running > countReplicas(service.spec);
+      return this.#isFaulty(service) || (state !== "progressing" && !hasSpare);
     });
   }
 
