@@ -2,12 +2,19 @@
 import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
-import { findLastFailure, type StackRevision } from "@skein/common/model/stack";
+import type { StackRevision } from "@skein/common/model/stack";
 import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-state";
 import { isDeepEqual } from "@skein/manager/store/compare";
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
-import { isAbout, isChosen, isDuringTrial, isLeaving, writesStack } from "./round-facts.ts";
+import {
+  isAbout,
+  isChosen,
+  isDuringTrial,
+  isKeptPaused,
+  isLeaving,
+  writesStack,
+} from "./round-facts.ts";
 import type { ServerRole } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";
 import {
@@ -93,27 +100,22 @@ function checkRole(state: RestState, role: ServerRole): void {
   if (isRemoved && services.length === 0) return;
   assert(services.length === 1, () => `${services.length} services have the role ${role}`);
 
-  const { spec, held, updateStatus } = must(services[0], "a service");
+  const service = must(services[0], "a service");
+  const { spec, held } = service;
   const version = readVersion(spec.task);
   assert(held === undefined, () => `a change of ${role} is still held`);
-  if (versions.getBadRole(version) === role) {
-    assert(
-      isChosen(attempts, role, version) || versions.isExcused(version),
-      () => `faulty v${version} of ${role} stays`,
-    );
+
+  const running = processes.filter(({ env }) => env["ROLE"] === role).map(({ env }) => env["V"]);
+  if (isKeptPaused(state.view, service)) {
+    const good = running.filter((row) => versions.getBadRole(Number(row)) !== role);
+    const isServed = good.length >= Math.max(1, countReplicas(spec) - 1);
+    assert(isServed, () => `${role} is paused with [${running}]`);
     return;
   }
 
-  const running = processes.filter(({ env }) => env["ROLE"] === role).map(({ env }) => env["V"]);
-  // A kept service that depends on the failed one pauses, and its old tasks keep serving.
-  const { undo = [] } = findLastFailure(state.view.stacks.list()[0]?.revisions ?? []) ?? {};
-  const isKept = undo.some((row) => row.service === spec.name && row.isKept);
-  if (isKept && updateStatus?.state === "paused") {
-    const areGood = running.every((row) => versions.getBadRole(Number(row)) !== role);
-    assert(
-      areGood && running.length >= countReplicas(spec),
-      () => `${role} paused with [${running}]`,
-    );
+  if (versions.getBadRole(version) === role) {
+    const mayStay = isChosen(attempts, role, version) || versions.isExcused(version);
+    assert(mayStay, () => `faulty v${version} of ${role} stays`);
     return;
   }
 

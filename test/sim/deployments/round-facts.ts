@@ -1,5 +1,8 @@
-/** What the attempts of a round mean for the checks. */
+/** What a round's attempts and their results mean for the checks. */
+import type { Service } from "@skein/common/model/service";
+import { findLastFailure } from "@skein/common/model/stack";
 import { isTrialOpen } from "@skein/common/model/trial";
+import type { ClusterView } from "@skein/manager/store/view";
 import type { Action } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";
 import { readVersion } from "./shop-versions.ts";
@@ -30,6 +33,13 @@ export function isLeaving({ action, command }: Attempt): boolean {
 /** True if the service had a deployment's version on trial. */
 export function isDuringTrial({ service, revision }: Attempt): boolean {
   return revision?.outcome === "deploying" && isTrialOpen(service?.trial) && !service.held;
+}
+
+/** A kept service that depends on the failed one pauses, and its old tasks get the traffic. */
+export function isKeptPaused(view: ClusterView, { spec, updateStatus }: Service): boolean {
+  const { undo = [] } = findLastFailure(view.stacks.list()[0]?.revisions ?? []) ?? {};
+  const isKept = undo.some((row) => row.service === spec.name && row.isKept);
+  return isKept && updateStatus?.state === "paused";
 }
 
 /** True if no working site was there to compare with. A running deployment passes its own on. */

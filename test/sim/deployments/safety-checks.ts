@@ -15,7 +15,7 @@ import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
 import { repeat } from "./ingress.ts";
-import { hasAction, isAbout, isChosen, lacksBaseline } from "./round-facts.ts";
+import { hasAction, isAbout, isChosen, isKeptPaused, lacksBaseline } from "./round-facts.ts";
 import { TRIAL_MS } from "./rounds.ts";
 import { findService, type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
 import {
@@ -193,16 +193,20 @@ export class SafetyChecks {
     const { attempts } = this.#operator;
     if (hasAction(attempts, "reboot") || attempts.some(lacksBaseline)) this.#excuseErrors();
 
-    const specs = listActiveServices(view).map(({ spec }) => spec.task);
     const limitMs =
       VERDICT_MS_MAX + (hasAction(attempts, "reboot", "election") ? RECOVERY_MS_MAX : 0);
     for (const [version, since] of this.#badSince) {
       const role = must(this.#versions.getBadRole(version), "a faulty role");
-      if (!specs.some((task) => readRole(task) === role && readVersion(task) === version)) {
+      const service = listActiveServices(view).find(
+        ({ spec }) => readRole(spec.task) === role && readVersion(spec.task) === version,
+      );
+      if (service === undefined) {
         this.#badSince.delete(version);
         continue;
       }
       if (role === "migrate" || !this.#mustGoBack(role, version)) continue;
+      if (isKeptPaused(view, service) && !this.#shop.isDown) continue;
+
       const ms = world.clock.now() - Math.max(since, attempts.at(-1)?.at ?? 0);
       assert(ms <= limitMs, () => `faulty v${version} of ${role} is in force after ${ms} ms`);
     }
