@@ -49,8 +49,8 @@ export class SafetyChecks {
   readonly #drained = new Set<TaskId>();
   /** By revision number. */
   readonly #outcomes = new Map<number, string | undefined>();
-  /** The role and version of each process that began: "web 1". */
-  readonly #starts: string[] = [];
+  /** The role and version of each process that began, and was not stopped: "web 1". */
+  readonly #starts = new Map<TaskId, string>();
   #index = 0;
   #round: { readonly migrations: number; readonly lost: number } | undefined;
 
@@ -144,7 +144,7 @@ export class SafetyChecks {
     const { world } = this.#shop;
     const [role, version] = [spec.env["ROLE"], Number(spec.env["V"])];
     world.note(`${role} v${version} starts: ${spec.taskId}`);
-    this.#starts.push(`${role} ${version}`);
+    this.#starts.set(spec.taskId, `${role} ${version}`);
     this.startTimes.set(spec.taskId, world.clock.now());
     if (this.#versions.getBadRole(version) === role && !this.#badSince.has(version))
       this.#badSince.set(version, world.clock.now());
@@ -170,6 +170,7 @@ export class SafetyChecks {
   #checkStop({ env, taskId }: RunSpec, worker: number): void {
     const what = `${env["ROLE"]} v${env["V"]}`;
     this.#shop.world.note(`${what} is stopped: ${taskId}`);
+    this.#starts.delete(taskId);
 
     if (env["ROLE"] !== "migrate") {
       assert(!this.#isOnlyMigrating(), () => `${what} was stopped before a migration had ended`);
@@ -233,7 +234,7 @@ export class SafetyChecks {
     if (!service || specs.some(({ spec }) => readVersion(spec.task) !== version)) return;
 
     const startsMax = CRASH_LOOP_STARTS * countReplicas(service.spec);
-    const starts = this.#starts.filter((row) => row === `${role} ${version}`);
+    const starts = [...this.#starts.values()].filter((row) => row === `${role} ${version}`);
     if (starts.length <= startsMax) this.#versions.excuse(version);
   }
 

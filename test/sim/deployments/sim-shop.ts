@@ -13,6 +13,7 @@ import { repeat, type SimApp, SimIngress } from "./ingress.ts";
 import { SimPoller } from "./poller.ts";
 
 const BOOT_MS = 300;
+const DOWN_MS = 2000;
 const WAIT_MS_MAX = 900_000;
 
 export type Role = keyof Release;
@@ -34,8 +35,7 @@ export class SimShop {
   readonly poller: SimPoller;
   /** How many visitors' requests have failed. */
   lost = 0;
-  /** Whether the last one has. */
-  isDown = false;
+  #lostAt = Number.NEGATIVE_INFINITY;
   readonly #programs = new Map<TaskId, { node: SimNode; fault: ProgramFault }>();
   /** By data plane, so that a reboot clears the counters. */
   readonly #ingresses = new Map<object, SimIngress>();
@@ -58,14 +58,20 @@ export class SimShop {
     return this.world.leader()?.liveManager?.view;
   }
 
+  /** True if a visitor's request has just failed. */
+  get isDown(): boolean {
+    return this.world.clock.now() - this.#lostAt < DOWN_MS;
+  }
+
   startVisitors(pauseMs: number): void {
     repeat(
       this.world.clock,
       () => pauseMs,
       () => {
         const entry = this.#getIngress(this.random.pick(this.world.workers));
-        this.isDown = entry?.send({ client: "visitor", target: "/" }) === false;
-        if (this.isDown) this.lost += 1;
+        if (entry?.send({ client: "visitor", target: "/" }) !== false) return;
+        this.lost += 1;
+        this.#lostAt = this.world.clock.now();
       },
     );
   }
