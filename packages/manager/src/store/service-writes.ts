@@ -16,7 +16,7 @@ import { checkImageExists } from "./image-uses.ts";
 import { withIngressAddress } from "./ingress-address.ts";
 import { recordJobSuccess } from "./job-success.ts";
 import { SERVICE_HISTORY_MAX } from "./limits.ts";
-import { assignPorts } from "./ports.ts";
+import { assignPorts, awaitsPorts } from "./ports.ts";
 import { isTaskUpToDate, withoutPlacement } from "./task-version.ts";
 import { advanceDesiredState, makeCurrentTask } from "./task-writes.ts";
 import { isBlueGreen, reinstateStandbyTasks, trafficAfterUpdate } from "./traffic.ts";
@@ -70,7 +70,9 @@ export function changeServiceSpec(
   };
   recordAddedBinds(draft, service, change.spec);
   if (isDirty) keepUnchangedTasks(draft, service, next);
-  if (change.run === false) cancelUnstartedTasks(draft, service);
+  if (change.run === false || (isDirty && awaitsDependencies(draft, service))) {
+    cancelUnstartedTasks(draft, service);
+  }
   const taken = reinstateStandbyTasks(draft, service, next);
   draft.services.put(
     withIngressAddress(draft, { ...next, ...trafficAfterUpdate(service, next, taken) }),
@@ -93,6 +95,14 @@ function keepUnchangedTasks(draft: StoreDraft, before: Service, next: Service): 
     if (!isTaskUpToDate(draft.view, next, task)) continue;
     makeCurrentTask(draft, { ...task, taskIndex: next.taskIndex }, "kept by the rollback");
   }
+}
+
+/** Its tasks must not start once the next version's dependencies are met. Theirs may never be. */
+function awaitsDependencies({ ctx, view }: StoreDraft, service: Service): boolean {
+  const { id, spec, job } = service;
+  if (ctx.commandVersion < FEATURES.siteEvidence || job !== undefined) return false;
+  const mayWait = "skein.depends_on" in spec.labels || awaitsPorts(service);
+  return mayWait && view.tasksOfService(id).every(({ nodeId }) => nodeId === undefined);
 }
 
 /** A task that has started is left to finish, because a migration may not survive being stopped. */

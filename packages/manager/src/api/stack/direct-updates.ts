@@ -142,7 +142,11 @@ function planJoin(view: ClusterView, open: OpenChange, edited: ServiceSpec): Upd
   if (hasLeft || isStoppedOnTrial(service, change, edited)) return undefined;
 
   const old = findSpecBefore(service, change);
-  if (old === undefined) return { index: change.index };
+  if (old === undefined) {
+    const [base, own] = [service.spec, edited].map((spec) => serviceSpecToEngine(spec, false));
+    const isReplaced = change.returns && mergeEdit({ base, edited: own, onto: {} }) === undefined;
+    return isReplaced ? undefined : { index: change.index };
+  }
   if (isDeepEqual(old, service.spec)) return { index: change.index, before: edited };
 
   const before = applyEdit(view, open, edited, old);

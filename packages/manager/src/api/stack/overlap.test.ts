@@ -329,6 +329,32 @@ describe("a version on trial", () => {
 });
 
 describe("a renamed service", () => {
+  const rename = (stack: Shop, web: string, worker: string) =>
+    Object.assign(stack, { keys: { web, worker }, isUndisturbed: false });
+  const listStarted = (stack: Shop, version: string) =>
+    stack.changes.flatMap(({ table, after }) => {
+      const task = table === "task" ? (after as Task | undefined) : undefined;
+      return task?.nodeId && getRole(task) === "web" && getVersion(task) === version ? task.id : [];
+    });
+
+  it("starts each of its tasks once", () => {
+    const stack = rename(new Shop(THREE), "site", "queue").release("none").rest();
+    expect(new Set(listStarted(stack, "v3")).size).to.equal(3);
+  });
+
+  it("starts no version whose migration has failed if it gets its old name back", () => {
+    const stack = rename(new Shop(THREE), "site", "queue").release("none");
+    rename(stack.pass(MOMENT_SECONDS.trial), "web", "worker").release("migrate").rest();
+    expect(listStarted(stack, "v4")).to.deep.equal([]);
+    expect([stack.live("web").length, stack.live("worker").length]).to.deep.equal([3, 1]);
+  });
+
+  it("is not approved if its version is replaced by hand", () => {
+    const stack = rename(new Shop(THREE), "site", "worker").release("none");
+    stack.pass(MOMENT_SECONDS.trial).editProgram("site", { Args: ["web", "v1"] });
+    expect(stack.rest().revisions[2]?.failure?.cause).to.equal("user");
+  });
+
   it("comes back if a second deployment of the new name fails before either has started it", () => {
     const stack = Object.assign(new Shop(THREE), { keys: { web: "site", worker: "queue" } });
     stack.release("none").pass(MOMENT_SECONDS.migration).release("migrate").rest();

@@ -8,8 +8,8 @@ import {
   type DeploymentChange,
   findLastFailure,
   isGoodRevision,
+  isSupervised,
   listOpenChanges,
-  mayRollBack,
   STACK_LABEL,
   type Stack,
 } from "@skein/common/model/stack";
@@ -70,9 +70,9 @@ export function planBaseline(
   const changed = services.filter(({ key }) =>
     changes.some(({ name }) => name === `${request.name}_${key}`),
   );
-  // The site of a deployment that is still on trial is no measure for the next.
+  // The site of a deployment that is on trial or going back is no measure for the next.
   const stack = findStack(view, request.name);
-  const inherited = stack && mayRollBack(stack) ? stack.release?.baseline : undefined;
+  const inherited = stack && isSupervised(stack) ? stack.release?.baseline : undefined;
   const entries = inherited?.entries ?? request.siteEntries ?? [];
   const names = changes.map(({ name }) => name);
   const backends = listBackends(view, names, inherited?.backends);

@@ -99,6 +99,12 @@ export function isReplacedBy({ spec, before }: DeploymentChange, next: Deploymen
   );
 }
 
+/** True for a service that a deployment created, and that is held without ever having started. */
+export function isCreatedHeld({ held }: Service, change: DeploymentChange): boolean {
+  const isNew = change.before === undefined || change.isInherited;
+  return isNew && held?.spec !== undefined && !held.isStarted;
+}
+
 /** True for a job that runs when a deployment changes it, as a migration does. */
 export function runsOnce({ mode }: ServiceSpec): boolean {
   return isJob(mode) && getJobSchedule(mode) === undefined;

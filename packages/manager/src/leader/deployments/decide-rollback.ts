@@ -16,6 +16,7 @@ import { isTaskLive, isTaskWanted } from "../orchestrator/slot-state.ts";
 import { failsMostly, getFailureRate, NO_EVIDENCE } from "../orchestrator/trial-evidence.ts";
 import {
   findSpecBefore,
+  isCreatedHeld,
   isEditedByHand,
   isPublished,
   isReplacedBy,
@@ -108,6 +109,7 @@ function listSoundServices(state: DeploymentState, failure: DeploymentFailure): 
   return state.services.filter((row) => {
     const { service, rollout, isAdvancing } = row;
     const hasEnded = rollout.completed > 0 && rollout.ready === 0;
+    if (isCreatedHeld(service, row.change)) return false;
     return isAdvancing && !service.job && !hasEnded && !hasFailed(row, failure);
   });
 }
@@ -169,8 +171,7 @@ function decideService(facts: Facts, row: ServiceProgress): ServiceDecision {
   const needsFailed = dependsOnFailed(facts, row);
 
   // The removal of the service that it replaces is discarded too.
-  const isCreatedHeld = row.isHeld && before === undefined && !service.held?.isStarted;
-  if (isCreatedHeld) return { kind: "go-back" };
+  if (row.isHeld && isCreatedHeld(service, change)) return { kind: "go-back" };
 
   const isSuccessor = row.isHeld && listPredecessors(state.view, service).length > 0;
   const keepsHeld = isSound && row.isAdvancing && !needsFailed && !isSuccessor;

@@ -16,7 +16,7 @@ import type { ControllerContext } from "../../store/decision.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
 import { addTallies, NO_EVIDENCE, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
 import { getBackendPorts } from "./backends.ts";
-import { findSpecBefore, isPublished, isReplacedBy, runsOnce } from "./changes.ts";
+import { findSpecBefore, isCreatedHeld, isPublished, isReplacedBy, runsOnce } from "./changes.ts";
 import {
   decideRollback,
   isStaying,
@@ -65,8 +65,11 @@ export function planRollback(
   return {
     failure: { ...failure, undo: plans.map(({ row }) => row) },
     rollback: { finishing, hasSiteFailed },
-    // In reverse order, a port that moved between services is free when it moves back.
-    steps: plans.toReversed().flatMap(({ steps }) => steps),
+    // With removals first and in reverse order, a port that has moved is free when it moves back.
+    steps: [
+      ...plans.filter(({ row }) => row.action === "removed"),
+      ...plans.filter(({ row }) => row.action !== "removed").toReversed(),
+    ].flatMap(({ steps }) => steps),
   };
 }
 
@@ -102,8 +105,8 @@ function planService(context: PlanContext, row: ServiceProgress, decided: Servic
     case "discard":
       return { action: "returned", ...marks, steps: discardHeld(row) };
     case "go-back": {
-      const { action, steps } = planGoingBack(context, row, marks.hasServed === true);
-      return { action, ...marks, steps: [...discardHeld(row), ...steps] };
+      const { steps, ...undo } = planGoingBack(context, row, marks.hasServed === true);
+      return { ...undo, ...marks, steps: [...discardHeld(row), ...steps] };
     }
     case "keep": {
       const goOn = decided.keepsHeld ? [] : discardHeld(row);
@@ -119,7 +122,8 @@ function planService(context: PlanContext, row: ServiceProgress, decided: Servic
   }
 }
 
-function planGoingBack({ failure }: PlanContext, row: ServiceProgress, hasRun: boolean): Undo {
+function planGoingBack(context: PlanContext, row: ServiceProgress, hasRun: boolean): Undo {
+  const { failure } = context;
   const { service, change } = row;
   const before = findSpecBefore(service, change);
 
@@ -129,8 +133,11 @@ function planGoingBack({ failure }: PlanContext, row: ServiceProgress, hasRun: b
     const idle = before ? "returned" : "removed";
     return { action: hasRun ? "ran" : idle, steps: before ? [restore] : [removal, restore] };
   }
-  if (before === undefined) {
-    return { action: "removed", steps: [{ kind: "remove-service", serviceId: service.id }] };
+  // An earlier deployment may have removed a service of this name.
+  if (before === undefined || isCreatedHeld(service, change)) {
+    const { spec: _unused, ...removal } = change;
+    const undo = planRemoved(context, removal);
+    return { ...undo, steps: [{ kind: "remove-service", serviceId: service.id }, ...undo.steps] };
   }
 
   const { reason = failure.reason } = service.updateStatus ?? {};
@@ -157,7 +164,7 @@ function planRemoved({ state, decision, newId }: PlanContext, change: Deployment
   const isSuccessor = (other: DeploymentChange): boolean =>
     isReplacedBy(change, other) || (isSingleton(before.task) && becomesSingleton(other));
   for (const [row, { kind }] of decision.services) {
-    if (!isStaying(kind) || !isSuccessor(row.change)) continue;
+    if (!isStaying(kind) || !isSuccessor({ spec: row.service.spec, ...row.change })) continue;
     const kept = kind === "keep" && ({ isKept: true } as const);
     return { ...stay(`it was removed, and ${row.change.name} has taken its place`), ...kept };
   }

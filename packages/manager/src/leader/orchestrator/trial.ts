@@ -76,6 +76,9 @@ export function keepsOldVersion(view: ClusterView, service: Service, task: Task)
   if (task.taskIndex === service.taskIndex || service.traffic) return false;
   if (!isTrialOpen(service.trial) && !isReplacementInDoubt(view, service, task)) return false;
 
+  const hasNeverStarted = task.generation === 1 && task.nodeId === undefined;
+  if (hasNeverStarted) return false;
+
   // The new version may be the fix for a crash loop.
   const ranMs = task.stateSince - (task.runningSince ?? task.stateSince);
   if (hasFailed(task) && ranMs < RESTART_STABLE_MS) return false;
