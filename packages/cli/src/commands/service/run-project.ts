@@ -10,8 +10,9 @@ import { readTextFile } from "../../stack/read-text.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { CommandError, findLocalCluster, orFail, printNotice } from "../shared/target.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
+import { planPort } from "./project-port.ts";
 import { readProject, STATIC_SERVER_PATH } from "./read-project.ts";
-import { formatRunOptions, parseRunLine, type RunAddition, type RunLine } from "./run-line.ts";
+import { formatRunOptions, parseRunLine, type RunLine } from "./run-line.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { isProgramHere } from "./workdir.ts";
 import { planWritableCopy, type WritableFlags } from "./writable.ts";
@@ -25,9 +26,6 @@ export interface RunFlags extends ServiceCommandFlags, WritableFlags {
   readonly entrypoint?: unknown;
   readonly mode?: string;
 }
-
-/** With one of these, the user has decided how the service is reached. */
-const REACH_FLAGS = ["publish", "domain", "schedule", "endpointMode"];
 
 /** A name without a slash may be a program, also one that only a remote cluster's nodes have. */
 export function namesProject({ command: [word = ""], isSeparated }: RunLine, flags: RunFlags) {
@@ -117,23 +115,6 @@ export function planProjectRun(
     words: [...line.options, ...words],
     notice: `Running: ${format(words)}${notes}`,
     fallback: kind === "node" ? withoutImage : "",
-  };
-}
-
-/** Only the user opens a port to a network: on a remote cluster, or on a machine that joins. */
-function planPort(
-  line: RunLine,
-  flags: RunFlags,
-  { port, kind, isLocal }: { port: string | undefined; kind: string; isLocal: boolean },
-): RunAddition {
-  if (REACH_FLAGS.some((flag) => flag in flags) || flags.mode?.endsWith("Job"))
-    return { options: [], note: "" };
-
-  const target = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
-  if (target && isLocal) return { options: ["-p", `127.0.0.1::${target}`], note: "" };
-  return {
-    options: target && kind !== "dockerfile" ? ["-e", `PORT=${target}`] : [],
-    note: `\nNo port is published. To reach a server, add -p 8080:${target ?? "PORT"}.`,
   };
 }
 
