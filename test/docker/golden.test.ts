@@ -13,7 +13,7 @@ import { CLIS, DockerCli, isRecordedVersion, readCliVersion } from "../support/d
 import { findFreePort } from "../support/free-port.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { selectRows } from "../support/tier.ts";
-import { pause } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import { asOlder, type Recorded } from "./older-cli.ts";
 
 const FIXTURES = fileURLToPath(new URL("../fixtures/docker-cli", import.meta.url));
@@ -67,6 +67,7 @@ for (const cli of selectRows({ full: CLIS.slice(0, 1), long: CLIS.slice(-1) })) 
           if (step === undefined) continue;
           it(step.argv.join(" ").slice(0, 90), async () => {
             const argv = step.argv.map((arg) => local(arg));
+            if (argv[1] === "rollback") await waitForRollback(argv.at(-1) ?? "");
             const ran = await settled(argv, step);
             if (step.out !== undefined) expect(seen(ran, step)).to.deep.equal(recorded(step));
             expect(ran.code, ran.err).to.equal(step.exit);
@@ -81,13 +82,21 @@ for (const cli of selectRows({ full: CLIS.slice(0, 1), long: CLIS.slice(-1) })) 
       return arg.replace("18396", String(port));
     }
 
+    /** The docker CLI returns before a rollback's `monitor` ends. Until then, a second one joins it. */
+    async function waitForRollback(service: string): Promise<void> {
+      await until(SETTLE_MS, "no rollback runs", async () => {
+        const { out } = await docker.run(["service", "inspect", service]);
+        return !out.includes("rollback_started");
+      });
+    }
+
     async function settled(argv: readonly string[], step: Recorded): Promise<DockerResult> {
-      const until = performance.now() + SETTLE_MS;
+      const end = performance.now() + SETTLE_MS;
       for (;;) {
         const ran = await docker.run(argv, step.stdin, step.node);
         const isThere = String(seen(ran, step)) === String(recorded(step));
         if (!READS.test(argv.join(" "))) return ran;
-        if (isThere || performance.now() > until) return ran;
+        if (isThere || performance.now() > end) return ran;
         await pause(100);
       }
     }
