@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [long, seeds, systemd, userland, real-images, real-programs]
+        job: [long, seeds, systemd, userland, real-images, real-programs, projects]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:

@@ -1,0 +1,148 @@
+/**
+ * How each project is made: by its framework's generator, or from packages and the few files that
+ * their guides ask for. The script runs in the project's empty directory, and needs a registry.
+ */
+
+/** The packages' dependencies are those of this day. */
+export const PINNED_AT = "2027-01-04";
+
+export interface Recipe {
+  readonly files?: Readonly<Record<string, string>>;
+  readonly script: string;
+  /** Debian packages, whose files the script finds below `$DEBIAN`. */
+  readonly packages?: readonly string[];
+  /** The directory to run, if it is a member of a workspace. */
+  readonly member?: string;
+  /** A text on the first page. */
+  readonly page: string;
+  /** The app crashes when its database restarts, so `skein chaos` must fail. */
+  readonly isFragile?: true;
+}
+
+export const PACKAGE_MANAGERS = ["pnpm@10.34.11", "yarn@1.22.22"];
+
+const json = (value: unknown): string => JSON.stringify(value, null, 2);
+
+const KOA_SERVER = `require("dotenv").config();
+const Koa = require("koa");
+new Koa().use((context) => { context.body = process.env.GREETING; }).listen(process.env.PORT || 4000);
+`;
+
+const MEMBER_SERVER = `import express from "express";
+import { greeting } from "greeting";
+express().get("/", (_, response) => response.send(greeting)).listen(8000);
+`;
+
+/** Like the templates of hosting services, it has every process bind all addresses on one port. */
+const GUNICORN_SETTINGS = `import os
+bind = ["[::]:" + os.environ.get("PORT", "5006")]
+reuse_port = True
+`;
+
+const DJANGO_SETUP = `python3 -m venv --without-pip .venv
+cp -R "$DEBIAN"/usr/lib/python3/dist-packages/* .venv/lib/python3*/site-packages
+printf '#!%s\\nfrom gunicorn.app.wsgiapp import run\\nrun()\\n' "$PWD/.venv/bin/python" >.venv/bin/gunicorn
+chmod +x .venv/bin/gunicorn
+.venv/bin/python -m django startproject mysite .
+printf 'import os\\nDEBUG = os.environ["ENVIRONMENT"] == "development"\\n' >>mysite/settings.py`;
+
+const COUNTER_COMPOSE = `name: app
+services:
+  web:
+    image: host
+    command: npm start
+    ports: ["8080:5000"]
+    depends_on: [redis]
+    deploy: { replicas: 2 }
+  redis:
+    image: host
+    command: sh -c 'exec redis-server --bind $$HOST --save "" --protected-mode no'
+    ports: ["6379:6379"]
+`;
+
+function describeCounter(handlesErrors: boolean): Recipe {
+  const server = `const express = require("express");
+const redis = require("redis").createClient({ url: "redis://redis:6379" });
+${handlesErrors ? 'redis.on("error", console.error);' : ""}
+const app = express().get("/", async (_, response) => response.send("Visits: " + await redis.incr("visits")));
+redis.connect().then(() => app.listen(5000));
+`;
+  return {
+    files: { "compose.yaml": COUNTER_COMPOSE, "server.js": server },
+    script: "npm init --yes && npm install express@5.3.0 redis@5.10.0",
+    page: "Visits: ",
+    ...(!handlesErrors && { isFragile: true }),
+  };
+}
+
+export const RECIPES: Readonly<Record<string, Recipe>> = {
+  Express: {
+    script: "npx --yes express-generator@4.16.1 --no-view && npm install",
+    page: "Welcome to Express",
+  },
+  Fastify: {
+    script: "npx --yes fastify-cli@8.0.2 generate . && npm install",
+    page: '{"root":true}',
+  },
+  NestJS: {
+    script: "npx --yes @nestjs/cli@12.1.0 new app --directory . --package-manager npm --skip-git",
+    page: "Hello World!",
+  },
+  // The other templates download fonts while they build.
+  "Next.js": {
+    script: "npx --yes create-next-app@16.4.3 . --yes --empty --disable-git --use-npm",
+    page: "Hello world!",
+  },
+  SvelteKit: {
+    script:
+      "npx --yes sv@0.17.1 create . --template minimal --types ts " +
+      "--add sveltekit-adapter=adapter:node --install npm",
+    page: "Welcome to SvelteKit",
+  },
+  "Vite with React": {
+    script: "npx --yes create-vite@9.4.1 . --template react-ts --no-interactive && npm install",
+    page: '<div id="root">',
+  },
+  "a member of a pnpm workspace": {
+    files: {
+      "package.json": json({ private: true }),
+      "pnpm-workspace.yaml": "packages: [apps/*, packages/*]\n",
+      "packages/greeting/package.json": json({ name: "greeting", type: "module" }),
+      "packages/greeting/index.js": 'export const greeting = "Hello from a sibling";\n',
+      "apps/web/package.json": json({
+        name: "web",
+        type: "module",
+        scripts: { build: "tsc --noCheck --outDir dist src/main.ts", start: "node dist/main.js" },
+        dependencies: { express: "5.3.0", greeting: "workspace:*" },
+        devDependencies: { typescript: "7.1.2" },
+      }),
+      "apps/web/src/main.ts": MEMBER_SERVER,
+    },
+    script: "pnpm install",
+    member: "apps/web",
+    page: "Hello from a sibling",
+  },
+  "Koa with Yarn and dotenv": {
+    files: {
+      "package.json": json({ private: true, scripts: { start: "node index.js" } }),
+      ".env": 'GREETING="Hello from .env"\n',
+      "index.js": KOA_SERVER,
+    },
+    script: "yarn add koa@3.3.1 dotenv@18.0.10",
+    page: "Hello from .env",
+  },
+  "Django with a Procfile": {
+    files: {
+      Procfile: "web: gunicorn mysite.wsgi\n",
+      ".env": 'ENVIRONMENT="development"\n',
+      "gunicorn.conf.py": GUNICORN_SETTINGS,
+    },
+    packages: ["django", "asgiref", "sqlparse", "tz", "gunicorn", "pkg-resources"].map(
+      (name) => `python3-${name}`,
+    ),
+    script: DJANGO_SETUP,
+    page: "The install worked successfully",
+  },
+  "a Compose app with Redis": describeCounter(true),
+  "a Compose app that crashes without Redis": describeCounter(false),
+};
