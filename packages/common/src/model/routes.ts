@@ -28,7 +28,7 @@ export const backendSchema = v.object({
   slot: v.exactOptional(count),
   /** Its addresses on overlay networks. */
   networks: v.exactOptional(v.array(networkAddressSchema)),
-  /** Its container's `--hostname`, which resolves on those networks. */
+  /** Its `--hostname`, which resolves on those networks. */
   hostname: v.exactOptional(shortText),
   /** The TCP ports that the task listens on. A virtual address forwards these. */
   listens: v.exactOptional(v.array(count)),

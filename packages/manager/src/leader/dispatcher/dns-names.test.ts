@@ -67,7 +67,7 @@ describe("names in the serving table", () => {
     });
   });
 
-  it("include a container's hostname, from before it starts", () => {
+  it("include a task's hostname, with or without an image, from before it starts", () => {
     const bench = createCluster();
     const flags = { internal: false, attachable: false, encrypted: false };
     const network = { name: "back", labels: {}, options: {}, ...flags };
@@ -82,10 +82,7 @@ describe("names in the serving table", () => {
       bench.run(assign(`${name}1`, "n1"));
     }
     const routes = listRoutes(bench.store.view);
-    expect(routes.map(({ expected }) => expected?.[0]?.hostname)).to.deep.equal([
-      "mq-1",
-      undefined,
-    ]);
+    expect(routes.map(({ expected }) => expected?.[0]?.hostname)).to.deep.equal(["mq-1", "mq-1"]);
     // Workers check the leader's signature against the text of the decoded route.
     const decoded = routes.map((route) => v.parse(serviceRouteSchema, route));
     expect(JSON.stringify(decoded)).to.equal(JSON.stringify(routes));

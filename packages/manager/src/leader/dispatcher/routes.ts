@@ -13,7 +13,6 @@
  *        switches between them.
  */
 import { compareIds, type ServiceId } from "@skein/common/ids";
-import { parsePinnedImage } from "@skein/common/image/reference";
 import { isDomainPort } from "@skein/common/model/domain";
 import {
   DEFAULT_INGRESS,
@@ -208,10 +207,10 @@ function isOutdated(view: ClusterView, service: Service, task: Task): boolean {
 /** The longest name in DNS. */
 const HOSTNAME_LENGTH_MAX = 253;
 
-/** A container's `--hostname`. Nodes derive its other names from the task's id. */
+/** A task's `--hostname`. Nodes derive its other names from the task's id. */
 function hostnameField(task: Task, node: Node): Pick<RouteBackend, "hostname"> {
-  const { hostname = "", image } = task.spec.process;
-  if (hostname === "" || parsePinnedImage(image) === undefined) return {};
+  const { hostname = "" } = task.spec.process;
+  if (hostname === "") return {};
   const expanded = expandTemplate(hostname, {
     ...task,
     taskId: task.id,
