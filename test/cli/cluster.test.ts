@@ -137,6 +137,21 @@ describe("a local cluster", function () {
     expect(rows.slice(2, 5)).to.deep.equal(["manager-1", "manager-2", "worker-1"]);
   });
 
+  it("shows the logs of one replica, by its name or its task's short id", async () => {
+    const script = ["--", "sh", "-c", "echo $SKEIN_TASK_SLOT $SKEIN_TASK_ID; exec sleep 600"];
+    await done(["run", "--name", "pair", "--replicas", "2", "--restart-delay", "0s", ...script]);
+    await done(["kill", "pair.2"]);
+    await shows(/^(2 \w+\n){2}$/, ["logs", "--raw", "pair.2"]);
+
+    const line = await done(["logs", "--raw", "pair.1"]);
+    expect(line).to.match(/^1 \w+\n$/);
+    expect(await done(["logs", "--raw", line.slice(2, 14)])).to.equal(line);
+
+    await refused(["logs", "pair.3"], /task pair\.3 not found/);
+    await refused(["logs", "--access", "pair.1"], /only a service has an access log/);
+    await remove("pair");
+  });
+
   it("runs a program of the caller's directory, wherever that is", async () => {
     const here = makeDirectory(shell.home, "my app");
     writeFileSync(join(here, "hello.js"), "setInterval(() => console.log(process.cwd()), 50)");

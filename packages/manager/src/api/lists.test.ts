@@ -6,7 +6,7 @@ import { describeNode, joinNode } from "../store/testing.ts";
 import { filterByNameAndLabel } from "./configs.ts";
 import { createNetworkResolver, listNetworks } from "./networks.ts";
 import { listNodes } from "./nodes.ts";
-import { resolveNode, resolveService, resolveTask } from "./resolve.ts";
+import { resolveNode, resolveService, resolveSlotName, resolveTask } from "./resolve.ts";
 import { scene } from "./scene.testing.ts";
 import { countServiceTasks, listServices } from "./services.ts";
 import { findClusterProblems, type RaftSummary } from "./status/problems.ts";
@@ -166,6 +166,12 @@ describe("resolve", () => {
       expect(resolved.ok && resolved.value.id).to.equal(id);
     });
   }
+
+  it("splits a slot's name at its last dot, if the service exists", () => {
+    const names = ["web.2", "web.9", "web", "web.", ".1", "nosuch.1", "web.1.2"];
+    const places = names.map((name) => resolveSlotName(view, name)?.place ?? "none");
+    expect(places).to.deep.equal(["2", "9", "none", "none", "none", "none", "none"]);
+  });
 
   const missing = [
     { row: () => resolveService(view, "nosuch"), error: [404, "service nosuch not found"] },

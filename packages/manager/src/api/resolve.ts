@@ -27,6 +27,31 @@ export function resolveTask(view: ClusterView, reference: string): Checked<Task>
   return resolve(view.tasks.list(), { kind: "task", reference, name: () => undefined });
 }
 
+export interface SlotName {
+  readonly service: Service;
+  /** A replica's number, or in a global service a node's id. The slot need not exist. */
+  readonly place: string;
+}
+
+/** Reads a slot's name: "web.1", or in a global service "web.<node>" with a node's name or id. */
+export function resolveSlotName(view: ClusterView, reference: string): SlotName | undefined {
+  const [, serviceName = "", suffix = ""] = /^(.+)\.([^.]+)$/.exec(reference) ?? [];
+  const service = view.serviceByName(serviceName);
+  if (service === undefined) return undefined;
+
+  const pinned = view.slotsOfService(service.id).find(({ pinnedTo }) => {
+    if (pinnedTo === undefined) return false;
+    const node = view.nodes.get(pinnedTo);
+    return pinnedTo.startsWith(suffix) || (node !== undefined && nodeName(node) === suffix);
+  });
+  return { service, place: pinned?.pinnedTo ?? suffix };
+}
+
+/** True if a slot, or a task of it, has this place in its service. */
+export function isAtPlace(row: Pick<Task, "slot" | "pinnedTo">, place: string): boolean {
+  return String(row.pinnedTo ?? row.slot) === place;
+}
+
 export function resolveConfig(view: ClusterView, reference: string): Checked<Config> {
   const named = view.configByName(reference);
   if (named !== undefined) return ok(named);

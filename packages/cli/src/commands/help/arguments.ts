@@ -44,7 +44,7 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "image load file": "Archive to load",
   "import file": "Procfile, or PM2 file such as ecosystem.config.js",
   "kill node|task": LOCAL_NODE_OR_TASK,
-  "logs service": "Service name or ID, stack name, or task ID",
+  "logs service": "Service name or ID, stack name, task ID, or a task such as web.1",
   "partition nodes": 'Comma-separated groups with / between them. "rest" means all other nodes',
   "pause node|task": LOCAL_NODE_OR_TASK,
   "plan image": "Image name, or host to run a program installed on the nodes",
@@ -55,7 +55,7 @@ const BY_COMMAND: Readonly<Record<string, string>> = {
   "secret update file": FILE_OR_STDIN,
   "service create image":
     "Image name, bundle:NAME, or host to run a program installed on the nodes",
-  "service logs service": "Service name or ID, stack name, or task ID",
+  "service logs service": "Service name or ID, stack name, task ID, or a task such as web.1",
   "service ps service": "Service name or ID, or stack name",
   "service rename name": "New name",
   "slow node": LOCAL_NODE,

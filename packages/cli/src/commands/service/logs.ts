@@ -48,7 +48,7 @@ export function addLogsCommand(parent: SkeinCommand): void {
     .option("--access", "Show the access log of the published ports instead")
     .examples(
       `${self} web`,
-      `${self} --follow --tail 20 web`,
+      `${self} --follow --tail 20 web.1`,
       `${self} --since 12h --grep error web db`,
     )
     .run(printLogs);
@@ -161,14 +161,22 @@ interface LogStreamOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Streams the log of a service, or of a task given by its id. */
+/** A task's id, its short id, or a name such as "web.1" or "agent.worker-2". */
+const MAYBE_TASK = /^[a-z0-9]{12,25}$|\./;
+/** If nothing has such a name, the error speaks of a task. */
+const LIKELY_TASK = /^[a-z0-9]{25}$|\.\d+$/;
+
+/** Streams the log of a service or a task. A service named like a task, "php8.2", wins. */
 export async function* streamLogs(
   api: ApiClient,
   name: string,
   { query, what, ...waiting }: LogStreamOptions,
 ): AsyncGenerator<TaskLogLine> {
   const params = { stdout: "1", stderr: "1", details: "1", framed: "1", ...query };
-  for (const kind of ["services", "tasks"] as const) {
+  const isAccessLog = "access" in query;
+  const kinds = MAYBE_TASK.test(name) && !isAccessLog ? ["services", "tasks"] : ["services"];
+  const errors: CommandError[] = [];
+  for (const kind of kinds) {
     const path = `/${kind}/${encodeURIComponent(name)}/logs`;
     const request = { method: "GET", path, query: params, timeoutMs: 0, ...waiting } as const;
     const response = await api.stream(request);
@@ -176,10 +184,13 @@ export async function* streamLogs(
     const status = response.value.statusCode ?? 0;
     if (status === 200) return orFail(yield* readLogLines(response.value), what);
     const error = { status, message: parseErrorMessage(await text(response.value), status) };
-    if (kind === "tasks" || status !== 404) throw toCommandError(error, what);
-    // Docker's `service logs` takes a task as well.
-    if (!/^[a-z0-9]{25}$/.test(name)) throw toCommandError(error, what);
+    if (status !== 404) throw toCommandError(error, what);
+    errors.push(toCommandError(error, what));
   }
+
+  if (!LIKELY_TASK.test(name)) throw errors[0];
+  if (!isAccessLog) throw errors[1];
+  throw new CommandError(`Cannot ${what}: only a service has an access log\nRun: skein service ls`);
 }
 
 /**

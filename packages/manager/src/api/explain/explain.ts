@@ -32,7 +32,13 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDrainingTask } from "../drain/tasks.ts";
 import { describeHeldChange } from "../held-changes.ts";
-import { resolveNode, resolveService, resolveTask } from "../resolve.ts";
+import {
+  isAtPlace,
+  resolveNode,
+  resolveService,
+  resolveSlotName,
+  resolveTask,
+} from "../resolve.ts";
 import { countServiceTasks } from "../services.ts";
 import { listSpecDigests } from "../spec-digests.ts";
 import { explainDeployment } from "../status/deployment-problems.ts";
@@ -84,15 +90,9 @@ export function explainObject(
 
 /** Returns the current task of a slot: "web.1", or "web.<node>" for a global service. */
 function currentTask(view: ClusterView, reference: string): Task | undefined {
-  const dot = reference.lastIndexOf(".");
-  const service = dot < 0 ? undefined : view.serviceByName(reference.slice(0, dot));
-  if (service === undefined) return undefined;
-  const suffix = reference.slice(dot + 1);
-  const slot = view.slotsOfService(service.id).find(({ slot: number, pinnedTo }) => {
-    if (pinnedTo === undefined) return String(number) === suffix;
-    const node = view.nodes.get(pinnedTo);
-    return pinnedTo.startsWith(suffix) || (node !== undefined && nodeName(node) === suffix);
-  });
+  const name = resolveSlotName(view, reference);
+  const slot =
+    name && view.slotsOfService(name.service.id).find((row) => isAtPlace(row, name.place));
   return slot?.taskId === undefined ? undefined : view.tasks.get(slot.taskId);
 }
 

@@ -11,6 +11,7 @@
  */
 
 import type { ServerResponse } from "node:http";
+import { notFound } from "@skein/common/api/api-error";
 import { containerId } from "@skein/common/api/container";
 import {
   DELETED_TASK_ATTRIBUTE,
@@ -29,6 +30,7 @@ import {
 import { isTruthyParameter } from "@skein/common/api/query";
 import { nodeId as asNodeId, taskId as asTaskId } from "@skein/common/ids";
 import { type LogAttribute, listLogAttributes } from "@skein/common/model/log-attributes";
+import type { Service } from "@skein/common/model/service";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { onceClosed } from "@skein/common/system/http/disconnect";
@@ -36,11 +38,18 @@ import type { Reply } from "@skein/common/system/http/reply";
 import { orThrow } from "@skein/common/system/http/reply";
 import { readCopiedLines } from "../../../log-copies/copied-lines.ts";
 import type { LogCopyFile } from "../../../log-copies/retention.ts";
-import { resolveService, resolveTask } from "../../resolve.ts";
+import {
+  isAtPlace,
+  resolveService,
+  resolveSlotName,
+  resolveTask,
+  type SlotName,
+} from "../../resolve.ts";
 import type { ApiBackend } from "../backend.ts";
 import type { ApiAdmissionBudget } from "../budget.ts";
 import { type ApiHandler, linearizable } from "../handler.ts";
 import type { ApiRequest } from "../request.ts";
+import { streamAccessLog } from "./access-log.ts";
 import { LogResponseWriter, writeCopiedLogs } from "./log-writer.ts";
 
 /** While a paused reader holds this many links to nodes, none is opened for its new tasks. */
@@ -66,23 +75,15 @@ const serviceLogs: ApiHandler = linearizable((backend, request) => {
       void streamAccessLog(backend, request.budget, response, options);
     return { kind: "stream", contentType: MULTIPLEXED, run };
   }
-  const { tty = false } = service.spec.task.process;
-  const { id } = service;
-  const isOver = (): boolean => backend.view.services.get(id) === undefined;
-  const tasks = (): readonly Task[] => backend.view.tasksOfService(id);
-  // `tail` counts per task, so it would show the end of every task of the last days.
-  const isRecent = query.tail !== undefined && (query.since ?? query.until) === undefined;
-  return streamLogs(backend, request, {
-    query,
-    tasks,
-    isOver,
-    tty,
-    deleted: isRecent ? [] : deleted,
-  });
+  const tasks = (): readonly Task[] => backend.view.tasksOfService(service.id);
+  return streamServiceLogs(backend, request, service, { query, tasks, deleted });
 });
 
 const taskLogs: ApiHandler = linearizable((backend, request) => {
   const query = orThrow(parseLogQuery(request.query));
+  const slot = resolveSlotName(backend.view, request.subject);
+  if (slot !== undefined) return streamSlotLogs(backend, request, slot, query);
+
   const deleted = listDeleted(backend, request).filter(({ taskId }) => taskId === request.subject);
   if (deleted.length > 0) return streamLogs(backend, request, { ...ONLY_DELETED, query, deleted });
   const task = orThrow(resolveTask(backend.view, request.subject));
@@ -95,6 +96,38 @@ const taskLogs: ApiHandler = linearizable((backend, request) => {
   const { tty = false } = spec.process;
   return streamLogs(backend, request, { query, tasks, isOver, tty, deleted });
 });
+
+/** "web.1" stands for every task that has or had that name, so following survives a replacement. */
+function streamSlotLogs(
+  backend: ApiBackend,
+  request: ApiRequest,
+  { service, place }: SlotName,
+  query: LogQuery,
+): Reply {
+  const tasks = (): readonly Task[] =>
+    backend.view.tasksOfService(service.id).filter((task) => isAtPlace(task, place));
+  const deleted = listDeleted(backend, request).filter(
+    ({ deleted: task }) => task.serviceId === service.id && task.name.endsWith(`.${place}`),
+  );
+  if (tasks().length + deleted.length === 0) orThrow(notFound("task", request.subject));
+
+  return streamServiceLogs(backend, request, service, { query, tasks, deleted });
+}
+
+/** Streams all or some tasks of a service, until the service is removed. */
+function streamServiceLogs(
+  backend: ApiBackend,
+  request: ApiRequest,
+  service: Service,
+  { query, tasks, deleted }: Pick<Options, "query" | "tasks" | "deleted">,
+): Reply {
+  const { tty = false } = service.spec.task.process;
+  const isOver = (): boolean => backend.view.services.get(service.id) === undefined;
+  // `tail` counts per task, so it would show the end of every task of the last days.
+  const isRecent = query.tail !== undefined && (query.since ?? query.until) === undefined;
+  const shown = isRecent ? [] : deleted;
+  return streamLogs(backend, request, { query, tasks, isOver, tty, deleted: shown });
+}
 
 function listDeleted(backend: ApiBackend, request: ApiRequest): Options["deleted"] {
   const isWanted = isTruthyParameter(request.query.get("deleted") ?? undefined);
@@ -315,55 +348,4 @@ function listOptionAttributes(
   const name = `${taskName({ ...task, serviceName })}.${id}`;
   const source = { id: containerId(id), name, process: spec.process };
   return listLogAttributes(spec.log?.options ?? {}, source);
-}
-
-export interface AccessLogOptions {
-  readonly query: LogQuery;
-  readonly service: { readonly id: string; readonly name: string };
-}
-
-/**
- * `?access=1`: the access log of the service's published ports, gathered from every node. One
- * node's lines are in order. Unreachable nodes are reported at the end of the stream.
- */
-async function streamAccessLog(
-  backend: ApiBackend,
-  budget: ApiAdmissionBudget,
-  response: ServerResponse,
-  { query, service }: AccessLogOptions,
-): Promise<void> {
-  const writer = new LogResponseWriter(backend, budget, response);
-  const { follow, tail } = query;
-  const last = tail === undefined ? {} : { tail };
-  const request = {
-    taskIds: [],
-    follow,
-    stdout: true,
-    stderr: false,
-    access: service.name,
-    ...last,
-  };
-  const nodes = backend.view.nodes.list().filter(({ status }) => status.state === "ready");
-  const missing: string[] = [];
-  await Promise.all(
-    nodes.map(async ({ id: nodeId, description }) => {
-      const failure = await writer.copy({
-        nodeId,
-        request,
-        nodes: nodes.length,
-        format: (line) => {
-          const origin = { nodeId, serviceId: service.id, taskId: line.taskId };
-          return formatLogFrame(line, listOriginAttributes(origin), query);
-        },
-      });
-      if (failure === undefined) return;
-      missing.push(`node ${description.hostname} is not available: ${failure}`);
-    }),
-  );
-  if (response.destroyed || (follow && missing.length === 0)) return;
-  if (missing.length > 0) {
-    const text = `incomplete access log: ${missing.join(", ")}\n`;
-    response.write(encodeStreamFrame("system-error", Buffer.from(text)));
-  }
-  response.end();
 }
