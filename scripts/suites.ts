@@ -281,6 +281,7 @@ const FULL: readonly Definition[] = [
       "test/images/attachable-overlays.test.ts",
       "test/images/bridges.test.ts",
       "test/integration/ingress-http2.test.ts",
+      "test/integration/preload-localhost.test.ts",
     ],
   },
   {

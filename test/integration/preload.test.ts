@@ -1,7 +1,7 @@
 /** Tests the preload that rebinds a Node program's listeners to its task's own address. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -244,6 +244,14 @@ describe("preload/listen.cjs", function () {
     } finally {
       await stop(primary);
     }
+  });
+
+  it("moves a listener even if Node.js may read no other file of the preload", async () => {
+    const alone = join(directory, "listen.cjs");
+    copyFileSync(PRELOAD, alone);
+    const script = `${IN_NET} s.listen(${PORT}); tell(s)`;
+    const env = { NODE_OPTIONS: `--require "${alone}"` };
+    expect(await request(directory, script, false, env)).to.equal(`${OWN}:${PORT}`);
   });
 
   it("prints nothing of its own", async () => {

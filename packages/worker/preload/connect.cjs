@@ -4,10 +4,7 @@
  * ($SKEIN_RELAY), so that injected faults reach them. direct-relay.ts describes the protocol. If
  * the node's worker is gone, the program connects by itself.
  *
- * It wraps `connect` of the native TCP handle, because net, tls, http2 and fetch all end there,
- * after the name has been resolved. The program still sees the task's address as its peer.
- *
- * Runs in any Node.js version, so it uses old syntax. It never prints.
+ * The program still sees the task's address as its peer.
  */
 (function install() {
   const relay = /^(127(?:\.\d{1,3}){3}):(\d{1,5})$/.exec(process.env.SKEIN_RELAY || "");
@@ -16,15 +13,11 @@
   const net = require("net");
   const writeSync = require("fs").writeSync;
   const errno = require("os").constants.errno;
-  const own = process.env.SKEIN_HOST;
+  const task = require("./task.cjs");
+  const own = task.address;
   const pool = own.replace(/\d+\.\d+$/, "");
-
-  // A socket whose lookup never returns has a handle, and does no I/O.
-  const sample = net.connect({ host: "skein", port: 1, lookup: () => undefined });
-  const prototype = Object.getPrototypeOf(sample._handle);
-  sample.destroy();
+  const prototype = task.getTcpPrototype();
   const original = prototype.connect;
-  if (typeof original !== "function") return;
 
   /** Calls back with the words of the node's response, unless the program closes the handle. */
   function askNode(handle, line, done) {
@@ -66,10 +59,7 @@
   function follow(words, handle, request, peer) {
     if (words[0] === "error") return -errno[words[1]];
 
-    handle.getpeername = (into) => {
-      Object.assign(into, peer);
-      return 0;
-    };
+    task.reportPeer(handle, peer.address, peer.port);
     if (words[0] !== "ticket") {
       return original.call(handle, request, words[1] || peer.address, peer.port);
     }
@@ -83,7 +73,7 @@
     if (!isOtherTask) return original.apply(this, arguments);
 
     askNode(this, `dial ${address} ${port}\n`, (words) => {
-      const status = follow(words, this, request, { address, family: "IPv4", port });
+      const status = follow(words, this, request, { address, port });
       if (status !== 0) request.oncomplete(status, this, request, false, false);
     });
     return 0;

@@ -8,9 +8,10 @@
  * Not changed: pipes, file descriptors, handles, other addresses, and an ephemeral port (0) of
  * localhost: it cannot collide, and the program expects to reach it at localhost.
  *
- * Runs in any Node.js version, also in workers, cluster children and tools such as npm, so it uses
- * old syntax and never prints or throws. It patches only `listen`, `dns.lookup` (lookup.cjs),
- * `bind` of UDP sockets (bind.cjs) and `connect` of TCP sockets (connect.cjs).
+ * The preload runs in any Node.js version, also in workers, cluster children and tools such as npm,
+ * so all its files use old syntax and never print or throw. Besides `listen`, it patches
+ * `dns.lookup` (lookup.cjs), UDP sockets (bind.cjs) and TCP's `connect` (connect.cjs and
+ * localhost.cjs).
  */
 (function install() {
   const WILDCARD = ["", "0.0.0.0", "::", "[::]", "::ffff:0.0.0.0"];
@@ -18,7 +19,7 @@
   const own = process.env.SKEIN_HOST;
   if (typeof own !== "string" || !/^127(\.\d{1,3}){3}$/.test(own)) return;
 
-  for (const part of ["./lookup.cjs", "./bind.cjs", "./connect.cjs"]) {
+  for (const part of ["./lookup.cjs", "./bind.cjs", "./connect.cjs", "./localhost.cjs"]) {
     try {
       require(part);
     } catch {
@@ -26,16 +27,12 @@
     }
   }
 
-  let prototype;
-  try {
-    prototype = require("net").Server.prototype;
-  } catch {
-    return;
-  }
+  // The rest needs no other file: with `--permission`, Node.js may read only this one.
+  const dns = require("dns");
+  const prototype = require("net").Server.prototype;
   const original = prototype.listen;
-  if (typeof original !== "function") return;
 
-  /** Rewrites the arguments. Others pass unchanged, so Node.js reports invalid ones itself. */
+  /** Returns the same array if the listener stays, so Node.js reports invalid arguments itself. */
   function mapped(args) {
     try {
       const first = args[0];
@@ -78,8 +75,9 @@
 
   /** Where all tasks share 127.0.0.1, $SKEIN_PORT_MAP gives this one another port: "3000:34902". */
   function movedPort(port) {
-    const map = (process.env.SKEIN_PORT_MAP || "").split(":");
-    return map.length === 2 && Number(port) === Number(map[0]) ? Number(map[1]) : port;
+    const pairs = (process.env.SKEIN_PORT_MAP || "").split(",").map((pair) => pair.split(":"));
+    const found = pairs.find((pair) => pair.length === 2 && Number(pair[0]) === Number(port));
+    return found === undefined ? port : Number(found[1]);
   }
 
   /** A port as node takes it: a number, decimal text, or nothing for an ephemeral one. */
@@ -87,6 +85,15 @@
     if (value === undefined || value === null) return true;
     if (typeof value === "number") return true;
     return typeof value === "string" && value.trim() !== "" && Number(value) >= 0;
+  }
+
+  /**
+   * @param {unknown[]} args
+   * @returns {boolean}
+   */
+  function namesHost([first, second]) {
+    const host = typeof first === "object" && first !== null ? first.host : second;
+    return typeof host === "string" && host !== "";
   }
 
   function isOurs(host, port) {
@@ -101,8 +108,34 @@
     return typeof value === "number" || typeof value === "string" ? Number(value) || 0 : 0;
   }
 
-  function listen() {
-    return original.apply(this, mapped(Array.prototype.slice.call(arguments)));
+  /**
+   * Without a host, `listen` binds before it returns, and programs read `address()` at once. With a
+   * host, it waits for `dns.lookup`. So that lookup is answered at once for the task's address.
+   * @param {() => object} call
+   * @returns {object}
+   */
+  function withoutLookup(call) {
+    const lookup = dns.lookup;
+    const restore = () => Reflect.set(dns, "lookup", lookup);
+    Reflect.set(dns, "lookup", function lookupOwn(host, options, callback) {
+      if (host !== own) return lookup.apply(this, arguments);
+
+      restore();
+      if (options.all) return callback(null, [{ address: own, family: 4 }]);
+      return (callback || options)(null, own, 4);
+    });
+
+    try {
+      return call();
+    } finally {
+      restore();
+    }
+  }
+
+  function listen(...args) {
+    const moved = mapped(args);
+    const call = () => original.apply(this, moved);
+    return moved === args || namesHost(args) ? call() : withoutLookup(call);
   }
   try {
     const was = Object.getOwnPropertyDescriptor(prototype, "listen");

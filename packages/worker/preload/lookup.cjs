@@ -7,8 +7,6 @@
  *
  * The query comes from the task's address, so the node knows which networks the task is on. It
  * requests no recursion: the system resolves external names.
- *
- * Runs in any Node.js version, so it uses old syntax. It never prints, throws or delays the exit.
  */
 (function install() {
   const TIMEOUT_MS = 1000;

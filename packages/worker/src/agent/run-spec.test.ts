@@ -87,6 +87,11 @@ describe("the run spec", () => {
     });
   });
 
+  it("keeps a port for the task if it is published under its own number", () => {
+    const { env } = built({ address: "10.65.0.5", ports: [3000, 8080] });
+    expect(env).to.include({ SKEIN_PORT_MAP: "8080:8080" });
+  });
+
   it("has neither HOST nor PORT nor preload without address and port", () => {
     expect(built({}).env).to.not.have.any.keys("HOST", "PORT", "SKEIN_HOST", "NODE_OPTIONS");
   });

@@ -280,6 +280,8 @@ function buildEnvironment(
   env.set("SKEIN_NODE_ID", assignment.nodeId);
   if (hostAddress !== undefined && defaults.preload !== undefined && !hasOwnNetwork(defaults)) {
     env.set("NODE_OPTIONS", withPreload(env.get("NODE_OPTIONS"), defaults.preload));
+    const ports = formatPortMap(assignment);
+    if (ports !== "") env.set("SKEIN_PORT_MAP", ports);
   }
   const bad = [...env.entries()].find(
     ([name, value]) => name === "" || `${name}${value}`.includes("\0"),
@@ -312,6 +314,17 @@ function skeinVariables(
         ] as const)),
     ...(port === undefined ? [] : ([["PORT", String(port)]] as const)),
   ];
+}
+
+/**
+ * Lists the ports that are published under their own number. The preload keeps them for the task
+ * even while it does not listen. Otherwise another replica would pass its check of localhost.
+ */
+function formatPortMap({ ports }: Assignment): string {
+  return ports
+    .filter((port) => port.protocol === "tcp" && port.publishedPort === port.targetPort)
+    .map(({ targetPort }) => `${targetPort}:${targetPort}`)
+    .join(",");
 }
 
 /** Node splits NODE_OPTIONS at spaces unless quoted; backslash escapes inside the quotes. */
