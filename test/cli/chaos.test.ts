@@ -1,13 +1,33 @@
 /** `skein chaos` on the smallest cluster. full/chaos-apps.test.ts has the complete runs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import { startCluster } from "@skein/cli/library";
 import type { TestCluster } from "@skein/cli/library/declarations";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import { expect } from "chai";
+import { findFreePort } from "../support/free-port.ts";
 import { until } from "../support/wait.ts";
 
 const SLOW_STARTER = "setTimeout(() => http.createServer((_, to) => to.end()).listen(3000), 2000)";
+
+/** Only a visitor who keeps the cookie reaches the page. Each replica has its own script. */
+const SITE = `const script = "/" + process.pid + ".js";
+http.createServer(({ url, headers }, to) => {
+  if (url === "/") to.writeHead(302, { location: "/home", "set-cookie": "user=1" });
+  else if (!headers.cookie?.includes("user=1")) to.writeHead(403);
+  else to.writeHead([script, "/home"].includes(url) ? 200 : 404, { "content-type": "text/html" });
+  to.end(url === "/home" ? "<script src=" + script + "></script>" : "");
+}).listen(3000)`;
+
+/** Hangs up on HTTP at port 3001, and its replacement crashes once, well after it has begun. */
+const API = `const hangUp = (peer) => peer.on("error", () => {}).on("data", () => peer.end());
+net.createServer(hangUp).listen(3001);
+http.createServer((_, to) => to.writeHead(404).end()).listen(3000);
+fs.appendFileSync(process.argv[1], "x");
+if (fs.statSync(process.argv[1]).size === 2) setTimeout(() => { throw new Error("late"); }, 3500);`;
 
 describe("skein chaos", () => {
   let cluster: TestCluster;
@@ -22,6 +42,34 @@ describe("skein chaos", () => {
     expect(passed).to.equal(false);
     expect(faults[0]).to.include({ result: "outage-too-long", cause: "web has one replica" });
     expect(faults[0]?.repeat).to.include("chaos web --only kill-task:web --max-outage 0.5s");
+  });
+
+  it("finds a script that one replica lacks, despite a redirect and a sticky cookie", async () => {
+    const options = [
+      "--replicas=2",
+      "--label=skein.http.sticky=task",
+      `-p${await findFreePort()}:3000`,
+    ];
+    await cluster.skein("run", "--name=site", ...options, "--", "node", "-e", SITE);
+    const error = await cluster.chaos("site").catch(String);
+    await cluster.skein("service", "rm", "site");
+    expect(error).to.match(/only some replicas have the page's script http:\S+\d\.js/);
+  });
+
+  it("accepts a task's 404, leaves out a TCP port, and fails a late crash", async () => {
+    const [http, tcp] = [await findFreePort(), await findFreePort()];
+    const starts = join(mkdtempSync(join(tmpdir(), "skein-chaos-")), "starts");
+    chmodSync(dirname(starts), 0o777); // Under root, a task runs as another user.
+    const ports = [`-p${http}:3000`, `-p${tcp}:3001`];
+    await cluster.skein("run", "--name=api", ...ports, "--", "node", "-e", API, starts);
+    const { passed, faults, untested } = await cluster.chaos("api", { only: "kill-task" });
+    await cluster.skein("service", "rm", "api");
+    rmSync(dirname(starts), { recursive: true });
+
+    expect(passed).to.equal(false);
+    expect(faults[0]).to.include({ result: "recovered", passed: false, crashes: 1 });
+    expect(faults[0]?.cause).to.match(/^api crashed .*Error: late/);
+    expect(untested.map(({ port }) => port)).to.eql([tcp, http]);
   });
 
   it("rejects an app that fails without a fault", async () => {

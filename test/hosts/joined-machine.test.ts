@@ -116,7 +116,9 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
 
     if (IS_LONG) {
       it("keeps skein chaos away from pi", async () => {
-        expect(await skein("chaos web --only restart")).to.match(/skipped: .* a joined machine/);
+        expect(await skein("chaos web --only restart || true")).to.match(
+          /skipped: .* a joined machine/,
+        );
         expect(await skein("chaos web --only cut-node")).to.match(/worker-\d .* recovered/);
       });
     }

@@ -57,11 +57,19 @@ describe("skein chaos on whole apps", function () {
     });
   }
 
-  it("shows the log line of a crash", async () => {
-    await cluster.up(1, 1);
+  it("fails a crash, also on a node that is cut off, and shows its log line", async () => {
+    await cluster.up(1, 3);
     await deploy("crashes", "1");
-    const out = await cluster.skein("chaos", "shop", "--only=kill-task:shop_db");
-    expect(out).to.match(/Cause: shop_web crashed .*Error: lost the database/);
+    const runs = [
+      [1, "--only=cut-node:shop_web"],
+      [1, "--only=kill-task:shop_db"],
+      [0, "--only=kill-task:shop_db", "--allow-crashes"],
+    ] as const;
+    for (const [expected, ...flags] of runs) {
+      const { code, out } = await cluster.attempt("chaos", "shop", ...flags);
+      expect(out).to.match(/Cause: shop_web crashed .*Error: lost the database/);
+      expect(code, out).to.equal(expected);
+    }
   });
 
   it("keeps the data in an image's VOLUME, also beside the tested service", async function () {
@@ -77,9 +85,9 @@ describe("skein chaos on whole apps", function () {
 
     const injected = { db: ["kill-leader"], web: ["kill-task:web", "kill-leader", "restart:web"] };
     for (const [name, expected] of Object.entries(injected)) {
-      const { faults }: ChaosReport = JSON.parse(
-        await cluster.skein("chaos", name, "--json", "--check=true"),
-      );
+      const { out } = await cluster.attempt("chaos", name, "--json", "--check=true");
+      const { faults, passed }: ChaosReport = JSON.parse(out);
+      expect(passed, "only a run that tests the app passes").to.equal(name === "web");
       const others = faults.filter(({ cause }) => !cause?.startsWith("db.1 would lose"));
       expect(others.map(({ fault }) => fault)).to.eql(expected);
     }

@@ -5,9 +5,10 @@ import type { ChaosOptions, ChaosReport } from "./declarations.ts";
 export async function runChaos(
   command: ClusterCommandRunner,
   name: string,
-  { check, maxOutageMs, only, timeoutMs }: ChaosOptions = {},
+  { allowCrashes, check, maxOutageMs, only, timeoutMs }: ChaosOptions = {},
 ): Promise<ChaosReport> {
   const args = ["chaos", "--json", name];
+  if (allowCrashes) args.push("--allow-crashes");
   if (check !== undefined) args.push(`--check=${check}`);
   if (maxOutageMs !== undefined) args.push(`--max-outage=${maxOutageMs}ms`);
   if (only !== undefined) args.push(`--only=${only}`);

@@ -113,6 +113,8 @@ export interface SlowOptions {
 }
 
 export interface ChaosOptions {
+  /** Pass an app whose tasks crash, if it recovers. */
+  readonly allowCrashes?: boolean;
   /** A shell command to repeat instead of requests to the published port. */
   readonly check?: string;
   readonly maxOutageMs?: number;
@@ -125,6 +127,17 @@ export interface ChaosOptions {
 export interface ChaosReport {
   readonly passed: boolean;
   readonly faults: readonly ChaosRow[];
+  /** The totals and the longest outage of all faults. */
+  readonly requests: number;
+  readonly failed: number;
+  readonly outageMs: number;
+  /** The services and ports that were left out, or that the requests may not reach. */
+  readonly untested: readonly {
+    readonly service: string;
+    readonly port?: number;
+    readonly cause: string;
+    readonly remedy: string;
+  }[];
   /** The services whose direct connections `cut-node` does not reach. */
   readonly unaffected: readonly string[];
   readonly warnings: readonly string[];
@@ -134,6 +147,10 @@ export interface ChaosReport {
 export interface ChaosRow {
   readonly fault: string;
   readonly result: "recovered" | "outage-too-long" | "not-recovered" | "skipped";
+  /** False also for a `recovered` app that crashed, unless crashes are allowed. */
+  readonly passed?: boolean;
+  /** The tasks that failed although the fault did not hit them. */
+  readonly crashes?: number;
   /** The task, node or service that was hit. */
   readonly target?: string;
   readonly requests?: number;

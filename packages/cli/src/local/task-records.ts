@@ -26,6 +26,16 @@ export function readRecordedTasks(nodeDirectory: string): readonly RecordedTask[
     .filter((task) => task.bootId === bootId);
 }
 
+/** Returns the exit code of a service's task, or undefined while it runs. */
+export function readExitCode(nodeDirectory: string, id: string): number | undefined {
+  try {
+    const text = readFileSync(join(nodeDirectory, "tasks", id, "status"), "utf8");
+    return /^\d+\n$/.test(text) ? Number(text) : undefined;
+  } catch {
+    return undefined; // The task has not started, or was just removed.
+  }
+}
+
 function listNames(directory: string): readonly string[] {
   try {
     return readdirSync(directory);

@@ -1,22 +1,7 @@
 import { expect } from "chai";
-import {
-  type CauseEvidence,
-  decideOutcome,
-  findOutageCause,
-  isTrafficSteady,
-  type Traffic,
-} from "./outcome.ts";
+import { decideOutcome, isTrafficSteady, type Trial } from "./outcome.ts";
 import type { ChaosTask, Fault } from "./plan.ts";
-
-/** A request every 500 ms: `.` succeeds, `x` fails, `s` takes 3 s, and `?` has not ended. */
-function parseTraffic(text: string): Traffic {
-  const samples = [...text].map((mark, at) => ({
-    startedAt: at * 500,
-    ...(mark !== "?" && { endedAt: at * 500 + (mark === "s" ? 3000 : 10) }),
-    ...(mark === "x" && { error: "500" }),
-  }));
-  return { samples, now: text.length * 500, slowMs: 1000 };
-}
+import { buildTrial, CRASH, parseTraffic, STRICT } from "./testing.ts";
 
 describe("the outcome of a fault", () => {
   const cases = [
@@ -34,16 +19,33 @@ describe("the outcome of a fault", () => {
   for (const [text, failed, outageMs, result] of cases) {
     it(`${text} is ${result}`, () => {
       const traffic = parseTraffic(text);
-      expect(decideOutcome(traffic, isTrafficSteady(traffic, 0), 3000)).to.include({
+      const trial = buildTrial(text, { isRecovered: isTrafficSteady(traffic, 0) });
+      expect(decideOutcome(trial, { ...STRICT, outageMsMax: 3000 })).to.include({
         failed,
         outageMs,
         result,
+        passed: result === "recovered",
       });
     });
   }
 
   it("allows any outage without a limit", () => {
-    expect(decideOutcome(parseTraffic("xxxxxxxxx"), true).result).to.equal("recovered");
+    expect(decideOutcome(buildTrial("xxxxxxxxx"), STRICT).passed).to.equal(true);
+  });
+
+  it("fails for a crash that no request noticed, unless crashes are allowed", () => {
+    const trial = buildTrial("......", { exits: [CRASH, CRASH] });
+    const facts = { result: "recovered", crashes: 2, cause: "web crashed (exit 1): Error: lost" };
+    expect(decideOutcome(trial, STRICT)).to.include({ ...facts, passed: false });
+    expect(decideOutcome(trial, { ...STRICT, allowsCrashes: true })).to.include({
+      ...facts,
+      passed: true,
+    });
+  });
+
+  it("takes exit code 0 for no crash", () => {
+    const trial = buildTrial("......", { exits: [{ ...CRASH, isCrash: false }] });
+    expect(decideOutcome(trial, STRICT)).to.include({ passed: true, crashes: 0, cause: undefined });
   });
 
   it("takes no earlier request as proof of a recovery", () => {
@@ -55,11 +57,18 @@ describe("the cause of an outage", () => {
   const first = { id: "1", name: "db.1", service: "db", node: "w1" };
   const second = { ...first, id: "2", name: "db.2" };
   const stored = { ...first, volume: "data" };
-  const cases: [Fault["kind"], ChaosTask[], Partial<CauseEvidence>, string][] = [
-    ["kill-task", [first], { crash: "web crashed" }, "web crashed"],
+  const cases: [Fault["kind"], ChaosTask[], Partial<Trial>, string][] = [
+    ["kill-task", [first], { exits: [CRASH] }, "web crashed"],
+    ["kill-task", [first], { exits: [{ ...CRASH, isCrash: false }] }, "web exited with 0"],
     ["kill-task", [first], { isRecovered: false }, "all tasks run"],
     ["kill-task", [first], { isRecovered: false, pending: "no room" }, "no room"],
-    ["cut-node", [stored], {}, "db.1 waits for w1, which has its volume data"],
+    [
+      "cut-node",
+      [stored],
+      { hasFailedOver: false },
+      "db.1 waits for w1, which has its volume data",
+    ],
+    ["cut-node", [stored], { pending: "waiting for its volume" }, "unknown"],
     ["kill-task", [stored], {}, "db has one replica"],
     ["kill-node", [first, second], {}, "all replicas of db ran on w1"],
     ["restart", [first, second], {}, "unknown"],
@@ -69,9 +78,8 @@ describe("the cause of an outage", () => {
   for (const [kind, tasks, more, cause] of cases) {
     it(`${kind}: ${cause}`, () => {
       const fault = { kind, service: "db", target: "w1", tasks };
-      expect(findOutageCause({ fault, tasks, isRecovered: true, ...more }) ?? "unknown").to.include(
-        cause,
-      );
+      const trial = buildTrial("x.....", { fault, tasks, ...more });
+      expect(decideOutcome(trial, STRICT).cause ?? "unknown").to.include(cause);
     });
   }
 });

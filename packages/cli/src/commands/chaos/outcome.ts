@@ -1,5 +1,5 @@
 /** Decides how the app fared during a fault, and why. Pure. */
-import { type ChaosView, isNodeFault, type PlannedFault } from "./plan.ts";
+import { type ChaosTask, isNodeFault, type PlannedFault } from "./plan.ts";
 
 /** An outage ends after this long without a bad request. One broken replica of two is an outage. */
 export const STEADY_MS = 2000;
@@ -21,12 +21,46 @@ export interface Traffic {
   readonly slowMs: number;
 }
 
+/** A task that ended although no fault hit it. */
+export interface TaskExit {
+  readonly service: string;
+  /** False for exit code 0, with which a program says that it meant to end. */
+  readonly isCrash: boolean;
+  readonly error: string;
+  /** The line of its log that names the error. */
+  readonly line: string;
+}
+
+/** All that was observed of one fault. */
+export interface Trial {
+  readonly fault: PlannedFault;
+  /** The app's tasks before the fault. */
+  readonly tasks: readonly ChaosTask[];
+  readonly traffic: Traffic;
+  readonly isRecovered: boolean;
+  /** The app worked again before the fault was undone. */
+  readonly hasFailedOver: boolean;
+  /** What the cluster still lacked when a wait ended. */
+  readonly pending: string | undefined;
+  /** Oldest first. */
+  readonly exits: readonly TaskExit[];
+}
+
+export interface Tolerance {
+  readonly outageMsMax: number | undefined;
+  readonly allowsCrashes: boolean;
+}
+
 export interface FaultOutcome {
+  /** Describes the traffic. After a crash, it is `recovered` although the app has not passed. */
   readonly result: "recovered" | "outage-too-long" | "not-recovered";
+  readonly passed: boolean;
+  readonly crashes: number;
   readonly requests: number;
   readonly failed: number;
   readonly outageMs: number;
   readonly lastError: string | undefined;
+  readonly cause: string | undefined;
 }
 
 function listOutages({ samples, now, slowMs }: Traffic): readonly { from: number; to: number }[] {
@@ -47,46 +81,49 @@ export function isTrafficSteady(traffic: Traffic, since: number): boolean {
   return traffic.now - from >= STEADY_MS && good.length >= STEADY_SAMPLES;
 }
 
-export function decideOutcome(
-  traffic: Traffic,
-  isRecovered: boolean,
-  outageMsMax = Infinity,
-): FaultOutcome {
+export function decideOutcome(trial: Trial, tolerance: Tolerance): FaultOutcome {
+  const { traffic, isRecovered, exits } = trial;
+  const { outageMsMax = Infinity, allowsCrashes } = tolerance;
   const errors = traffic.samples.flatMap(({ error }) => error ?? []);
   const outageMs = Math.ceil(Math.max(0, ...listOutages(traffic).map(({ from, to }) => to - from)));
+  const crashes = exits.filter(({ isCrash }) => isCrash);
+
   const recovered = outageMs > outageMsMax ? "outage-too-long" : "recovered";
+  const result = isRecovered ? recovered : "not-recovered";
+  const isUndisturbed = isRecovered && outageMs === 0;
   return {
-    result: isRecovered ? recovered : "not-recovered",
+    result,
+    passed: result === "recovered" && (allowsCrashes || crashes.length === 0),
+    crashes: crashes.length,
     requests: traffic.samples.length,
     failed: errors.length,
     outageMs,
     lastError: errors.at(-1),
+    cause: describeCrashes(exits) ?? (isUndisturbed ? undefined : findOutageCause(trial)),
   };
 }
 
-export interface CauseEvidence {
-  readonly fault: PlannedFault;
-  /** The app's tasks before the fault. */
-  readonly tasks: ChaosView["tasks"];
-  readonly isRecovered: boolean;
-  /** A task that exited although the fault did not kill it, with its log line. */
-  readonly crash?: string | undefined;
-  /** What the cluster still lacked when a wait ended. */
-  readonly pending?: string | undefined;
+export function describeCrashes(exits: readonly TaskExit[]): string | undefined {
+  const crash = exits.find(({ isCrash }) => isCrash);
+  return crash && `${crash.service} crashed (${crash.error})${crash.line && `: ${crash.line}`}`;
 }
 
-export function findOutageCause(evidence: CauseEvidence): string | undefined {
-  const { fault, tasks, isRecovered, crash, pending } = evidence;
-  if (crash) return crash;
+function findOutageCause(trial: Trial): string | undefined {
+  const { fault, tasks, isRecovered, hasFailedOver, pending, exits } = trial;
+  if (exits[0]) return `${exits[0].service} exited with 0`;
   if (!isRecovered) {
     return pending ?? "all tasks run, so the app may hold a dead connection or an old address";
   }
 
-  const hit = tasks.filter((task) => fault.tasks.includes(task));
-  const listReplicas = (name: string) => tasks.filter(({ service }) => service === name);
-  const tied = isNodeFault(fault) && hit.find(({ volume }) => volume);
+  // A task that waits for its node explains nothing if the app worked again without it.
+  const isTied = ({ volume }: ChaosTask): boolean => isNodeFault(fault) && volume !== undefined;
+  const hit = tasks.filter(
+    (task) => fault.tasks.includes(task) && !(hasFailedOver && isTied(task)),
+  );
+  const tied = hit.find(isTied);
   if (tied) return `${tied.name} waits for ${tied.node}, which has its volume ${tied.volume}`;
 
+  const listReplicas = (name: string) => tasks.filter(({ service }) => service === name);
   const only = hit.find(({ service }) => listReplicas(service).length === 1);
   if (only) return `${only.service} has one replica`;
 
@@ -95,5 +132,5 @@ export function findOutageCause(evidence: CauseEvidence): string | undefined {
   );
   if (packed && isNodeFault(fault))
     return `all replicas of ${packed.service} ran on ${packed.node}`;
-  return pending;
+  return hasFailedOver ? undefined : pending;
 }

@@ -9,7 +9,7 @@ import {
   listFaults,
   planFault,
 } from "./plan.ts";
-import { findTaskRisk } from "./view.ts";
+import { findTaskRisk, findVolumeName } from "./view.ts";
 
 const node = (name: string, more: Partial<ChaosNode> = {}): ChaosNode => ({
   name,
@@ -32,7 +32,7 @@ const WORKERS = [
   node("box", { hasContainers: true }),
   node("pi", { isLocal: false }),
 ];
-const risk = "has data";
+const risk = { cause: "has data", remedy: "Move it." };
 const WEB = task("web.1", "w1");
 const NODE_FAULTS = ["kill-node", "freeze-node", "cut-node"] as const;
 const SERVICE_FAULTS = ["kill-task", ...NODE_FAULTS, "restart"] as const;
@@ -61,6 +61,14 @@ describe("the plan of skein chaos", () => {
   const cases: [string, readonly Fault["kind"][], ChaosTask[], string, ChaosNode[]?][] = [
     ["takes the oldest task", ["kill-task"], [task("web.2", "w2"), WEB], "web.2"],
     ["passes over a blue-green standby", NODE_FAULTS, [WEB, task("web.1", "w2")], "w2"],
+    ["avoids other services", NODE_FAULTS, [WEB, task("db.1", "w1"), task("web.2", "w2")], "w2"],
+    [
+      "prefers a neighbour that has replicas",
+      NODE_FAULTS,
+      [WEB, task("db.1", "w1"), task("web.2", "w2"), task("api.1", "w2"), task("api.2", "m2")],
+      "w2",
+    ],
+    ["hits a neighbour if it must", NODE_FAULTS, [WEB, task("db.1", "w1")], "w1"],
     ["needs a task", SERVICE_FAULTS, [], "web is not running"],
     ["keeps the service's data", SERVICE_FAULTS, [{ ...WEB, risk }], "web.1 has data"],
     ["keeps a neighbour's data", NODE_FAULTS, [WEB, task("db.1", "w1", { risk })], "db.1 has data"],
@@ -137,7 +145,7 @@ describe("the plan of skein chaos", () => {
           { kind, service: "web" },
           { nodes: [...managers, ...WORKERS], tasks },
         );
-        expect(planned.ok ? planned.value.target : planned.error, kind).to.equal(expected);
+        expect(planned.ok ? planned.value.target : planned.error.cause, kind).to.equal(expected);
       }
     });
   }
@@ -157,8 +165,17 @@ describe("the plan of skein chaos", () => {
       [{ Mode: { ReplicatedJob: {} } }, "job"],
       [{ TaskTemplate: { RestartPolicy: { Condition: "none" } } }, "not be restarted"],
     ];
-    for (const [spec, text] of specs) expect(findTaskRisk(spec, false) ?? "safe").to.include(text);
-    expect(findTaskRisk({}, true)).to.include("VOLUME");
+    for (const [spec, text] of specs)
+      expect(findTaskRisk(spec, false)?.cause ?? "safe").to.include(text);
+    expect(findTaskRisk({}, true)?.cause).to.include("VOLUME");
+  });
+
+  it("names the volume of a task, not its template", () => {
+    const Mounts = [{ Type: "volume", Source: "g-{{.Task.Slot}}" }];
+    const spec = { TaskTemplate: { ContainerSpec: { Mounts } } };
+    const ids = { ID: "t", ServiceID: "s", NodeID: "n" };
+    expect(findVolumeName(spec, { ...ids, Slot: 2 }, "w1")).to.equal("g-2");
+    expect(findVolumeName(spec, ids, "w1")).to.equal("g-n");
   });
 
   it("keeps the version before the last real change", () => {

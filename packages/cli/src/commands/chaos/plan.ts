@@ -19,6 +19,17 @@ export interface PlannedFault extends Fault {
   readonly tasks: readonly ChaosTask[];
 }
 
+/** Why a fault is skipped, and how to include it. */
+export interface Hazard {
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+export const ON_JOINED_MACHINE: Hazard = {
+  cause: "runs on a joined machine",
+  remedy: "Test it on a cluster that no machine has joined.",
+};
+
 export interface ChaosView {
   readonly nodes: readonly ChaosNode[];
   /** Those that run or are starting, oldest first. */
@@ -40,10 +51,12 @@ export interface ChaosTask {
   /** A named volume, which ties the task to its node. */
   readonly volume?: string | undefined;
   readonly isSingleton?: boolean;
+  /** It was told to stop, and has not ended yet. */
+  readonly isStopping?: boolean;
   /** The services in its `depends_on`. */
   readonly dependsOn?: readonly string[] | undefined;
-  /** Why the task must not end. Continues a sentence that begins with its name. */
-  readonly risk?: string | undefined;
+  /** Why the task must not end. The cause continues a sentence that begins with its name. */
+  readonly risk?: Hazard | undefined;
 }
 
 /** A lasting connection hangs only if its own replica freezes, so two replicas freeze in turn. */
@@ -75,19 +88,33 @@ export function isNodeFault({ kind }: Fault): boolean {
 }
 
 /**
- * Picks a safe target, or says why to skip the fault. The oldest task comes first, because
- * lasting connections have moved to it during the earlier faults.
+ * Picks a safe target, or says why to skip the fault. It takes the one that harms other services
+ * least. Among equals the oldest task comes first, because lasting connections have moved to it
+ * during the earlier faults.
  */
 export function planFault(
   fault: Fault,
   view: ChaosView,
   previousTarget?: string,
-): Result<PlannedFault, string> {
+): Result<PlannedFault, Hazard> {
   const candidates = listCandidates(fault, view);
   const hazards = candidates.map((candidate) => findHazard(candidate, view));
-  const allowed = candidates.filter((_, at) => hazards[at] === undefined);
-  const safe = allowed.find(({ target }) => target !== previousTarget) ?? allowed[0];
-  return safe ? ok(safe) : fail(hazards[0] ?? `${fault.service || "the leader"} is not running`);
+  const isRepeat = ({ target }: PlannedFault): number => Number(target === previousTarget);
+  const [best] = candidates
+    .filter((_, at) => hazards[at] === undefined)
+    .sort((a, b) => weighHarm(a, view) - weighHarm(b, view) || isRepeat(a) - isRepeat(b));
+  if (best) return ok(best);
+
+  const cause = `${fault.service || "the leader"} is not running`;
+  return fail(hazards[0] ?? { cause, remedy: "Start it, unless it is meant to end." });
+}
+
+/** Adds up the shares of other services that a fault hits. An only replica weighs most. */
+function weighHarm(fault: PlannedFault, { tasks }: ChaosView): number {
+  return fault.tasks
+    .filter(({ service }) => service !== fault.service)
+    .map(({ service }) => 1 / tasks.filter((task) => task.service === service).length)
+    .reduce((sum, share) => sum + share, 0);
 }
 
 function listCandidates(fault: Fault, { nodes, tasks }: ChaosView): readonly PlannedFault[] {
@@ -109,33 +136,40 @@ function listCandidates(fault: Fault, { nodes, tasks }: ChaosView): readonly Pla
 }
 
 /** Says what the fault would do that cannot be undone, or that is not the app's to survive. */
-export function findHazard(fault: PlannedFault, { nodes, tasks }: ChaosView): string | undefined {
+export function findHazard(fault: PlannedFault, { nodes, tasks }: ChaosView): Hazard | undefined {
   const local = nodes.filter(({ isLocal }) => isLocal);
   const remote = fault.tasks.find((task) => !local.some(({ name }) => name === task.node));
-  if (remote) return `${remote.name} runs on a joined machine`;
+  if (remote) return addSubject(remote.name, ON_JOINED_MACHINE);
 
   const hitsNode = isNodeFault(fault) || fault.kind === "kill-leader";
   const node = hitsNode ? local.find(({ name }) => name === fault.target) : undefined;
-  if (hitsNode && !node) return `${fault.target} is a joined machine`;
+  if (hitsNode && !node)
+    return { ...ON_JOINED_MACHINE, cause: `${fault.target} is a joined machine` };
 
   const managers = nodes.filter(({ manager }) => manager);
   const remaining = managers.filter(
     (other) => other !== node && (other.manager === "leader" || other.manager === "reachable"),
   );
   if (node?.manager && remaining.length * 2 <= managers.length) {
-    return `the managers have no majority without ${node.name}`;
+    const cause = `the managers have no majority without ${node.name}`;
+    return { cause, remedy: "Test it on a cluster with three managers." };
   }
   if (["kill-node", "freeze-node"].includes(fault.kind) && node?.hasContainers) {
-    return `${node.name} runs a standalone container`;
+    return { cause: `${node.name} runs a standalone container`, remedy: "Stop that container." };
   }
 
   // A singleton's lease may end during an election, wherever it runs.
   const singletons = node?.manager ? tasks.filter(({ isSingleton }) => isSingleton) : [];
   const endangered = [...fault.tasks, ...singletons].find(({ risk }) => risk);
-  if (endangered) return `${endangered.name} ${endangered.risk}`;
+  if (endangered?.risk) return addSubject(endangered.name, endangered.risk);
 
   const dependent = listDependents(fault.tasks, tasks).find(({ risk }) => risk);
-  return dependent && `${dependent.name} may fail without its dependency, and ${dependent.risk}`;
+  if (!dependent?.risk) return undefined;
+  return addSubject(`${dependent.name} may fail without its dependency, and`, dependent.risk);
+}
+
+function addSubject(subject: string, { cause, remedy }: Hazard): Hazard {
+  return { cause: `${subject} ${cause}`, remedy };
 }
 
 function listDependents(
@@ -155,11 +189,14 @@ function listDependents(
  */
 export function findRollbackVersion(
   history: readonly ServiceVersion[],
-): Result<number | undefined, string> {
+): Result<number | undefined, Hazard> {
   const changed = history.findIndex(({ changes }) =>
     changes.some(({ path }) => !path.endsWith("ForceUpdate")),
   );
   const version = changed < 0 ? undefined : history[changed + 1]?.version;
   if (version === undefined || changed + 1 < EARLIER_VERSIONS_MAX) return ok(version);
-  return fail(`it would drop version ${version} from the history, which a rollback needs`);
+  return fail({
+    cause: `it would drop version ${version} from the history, which a rollback needs`,
+    remedy: "Change the service first, or create it again.",
+  });
 }

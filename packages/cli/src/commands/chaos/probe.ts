@@ -1,15 +1,10 @@
-/** Uses the app as its users would: by requests to its URLs, or by the user's own command. */
+/** Uses the app as its users would: by visits to its pages, or by the user's own command. */
 import { spawn } from "node:child_process";
-import type { ApiService } from "@skein/common/api/objects";
-import { formatPortHost } from "@skein/common/model/port-address";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { LOAD_TEST_TIMEOUT_MS } from "../../limits.ts";
-import { findFallbackHost } from "../../local/published-host.ts";
-import { fetchHttpStatus } from "../local/load-runner.ts";
 import { pickErrorLine } from "../service/last-output.ts";
-import { CommandError } from "../shared/target.ts";
 import type { Sample } from "./outcome.ts";
-import type { ChaosCluster } from "./view.ts";
+import { findPageError, type Page } from "./page.ts";
+import { createVisitor, visit } from "./visit.ts";
 
 /** 20 requests a second, as `skein load` sends. */
 const PAUSE_MS = 50;
@@ -18,42 +13,8 @@ export const CHECK_TIMEOUT_MS = 30_000;
 /** The end of a check's output, in which its error is searched. */
 const OUTPUT_LENGTH_MAX = 4096;
 
-/** The URLs, or a shell command. */
-export type Probe = readonly URL[] | string;
-
-/** Leaves out ports that do not serve the app over HTTP. A domain may lead to another cluster. */
-export async function findAppUrls(
-  { api, what, signal }: ChaosCluster,
-  services: readonly ApiService[],
-): Promise<readonly URL[]> {
-  const fallback = await findFallbackHost(api, services);
-  if (fallback) throw new CommandError(`Cannot ${what}: ${fallback.notice}`);
-
-  const urls: URL[] = [];
-  let reason = "it publishes no HTTP port on all nodes";
-  for (const {
-    Spec: { Labels = {} },
-    Endpoint,
-  } of services) {
-    if (Labels["skein.domain"] ?? Labels["skein.tls"] ?? Labels["skein.http.host"]) continue;
-    for (const port of Endpoint.Ports ?? []) {
-      if (port.Protocol === "udp" || port.PublishMode === "host") continue;
-      const url = new URL(
-        `http://${formatPortHost(port.HostIP ?? "127.0.0.1")}:${port.PublishedPort}`,
-      );
-      url.pathname = Labels["skein.http.path"]?.replaceAll("\\,", ",") ?? "/";
-      const status = await fetchHttpStatus({ url, timeoutMs: LOAD_TEST_TIMEOUT_MS, signal });
-      if (status && (status < 400 || status >= 500)) urls.push(url);
-      else reason = describeResponse(url, status);
-    }
-  }
-
-  signal.throwIfAborted();
-  if (urls.length > 0) return urls;
-  throw new CommandError(
-    `Cannot ${what}: ${reason}\nAdd a command that uses the app, such as --check 'curl -fsS URL'.`,
-  );
-}
+/** The pages, or a shell command. */
+export type Probe = readonly Page[] | string;
 
 /** Probes while `observe` runs. Requests overlap, but runs of a check do not. */
 export async function withProbe<T>(
@@ -72,7 +33,8 @@ export async function withProbe<T>(
     open.delete(controller);
   };
   const timer = setInterval(() => {
-    if (typeof probe !== "string") for (const url of probe) void record((end) => request(url, end));
+    if (typeof probe !== "string")
+      for (const page of probe) void record((end) => request(page, end));
     else if (open.size === 0) void record((end) => runCheck(probe, end));
   }, PAUSE_MS);
 
@@ -84,15 +46,9 @@ export async function withProbe<T>(
   }
 }
 
-/** A connection breaks if it entered through the node that dies, so it gets one more attempt. */
-async function request(url: URL, signal: AbortSignal): Promise<string | undefined> {
-  const options = { url, signal, timeoutMs: LOAD_TEST_TIMEOUT_MS };
-  const status = (await fetchHttpStatus(options)) ?? (await fetchHttpStatus(options));
-  return status && status < 400 ? undefined : describeResponse(url, status);
-}
-
-function describeResponse(url: URL, status: number | undefined): string {
-  return `${url} returned ${status ? `status ${status}` : "no HTTP response"}`;
+async function request(page: Page, signal: AbortSignal): Promise<string | undefined> {
+  const last = await visit(page.url, createVisitor(signal));
+  return last.ok ? findPageError(page, last.value) : last.error;
 }
 
 function runCheck(command: string, signal: AbortSignal): Promise<string | undefined> {

@@ -1,19 +1,17 @@
 /** Watches the app: first without a fault, then through one fault and the recovery from it. */
-import type { ApiTask } from "@skein/common/api/objects";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { fetchLocalStatus } from "../local/joined-nodes.ts";
 import { loadCluster } from "../local/target-cluster.ts";
-import { pickErrorLine, waitForLastOutput } from "../service/last-output.ts";
-import { listTasks } from "../shared/requests.ts";
-import { CommandError } from "../shared/target.ts";
+import type { ExitWatcher } from "./exits.ts";
+import { createBaselineError } from "./find-pages.ts";
 import { pollCluster, withFault } from "./inject.ts";
 import {
-  decideOutcome,
-  type FaultOutcome,
-  findOutageCause,
+  describeCrashes,
   isTrafficSteady,
   STEADY_MS,
   STEADY_SAMPLES,
+  type Tolerance,
+  type Trial,
 } from "./outcome.ts";
 import { type ChaosView, isNodeFault, type PlannedFault } from "./plan.ts";
 import { CHECK_TIMEOUT_MS, type Probe, withProbe } from "./probe.ts";
@@ -23,18 +21,27 @@ import type { ChaosCluster } from "./view.ts";
 const FAULT_MS = 10_000;
 /** A request is slow if it takes this much longer than twice the median without a fault. */
 const SLOW_MARGIN_MS = 1000;
+/** How long the app is watched after the last fault. A later fault watches for an earlier one. */
+const AFTERMATH_MS = 5000;
 
-export interface ChaosApp extends ChaosCluster {
+interface ChaosServices extends ChaosCluster {
   readonly services: readonly string[];
-  readonly probe: Probe;
   readonly timeoutMs: number;
-  readonly outageMsMax: number | undefined;
+}
+
+export interface ChaosApp extends ChaosServices {
+  readonly probe: Probe;
+  readonly exits: ExitWatcher;
+  readonly tolerance: Tolerance;
 }
 
 /** Says what the cluster has yet to do, if anything. */
 type FindPending = (status: ManagerStatusResponse) => string | undefined;
 
-async function fetchPending(app: ChaosApp, findMore?: FindPending): Promise<string | undefined> {
+async function fetchPending(
+  app: ChaosServices,
+  findMore?: FindPending,
+): Promise<string | undefined> {
   const status = await fetchLocalStatus(loadCluster({ stateDir: app.stateDir }, app.what).file);
   if (!status?.leader) return "the cluster has no leader";
   for (const { name, rollout, running, desired } of status.services) {
@@ -45,16 +52,17 @@ async function fetchPending(app: ChaosApp, findMore?: FindPending): Promise<stri
   return findMore?.(status);
 }
 
+export async function waitUntilReady(app: ChaosServices): Promise<void> {
+  await pollCluster(app, async () => !(await fetchPending(app)), app.timeoutMs);
+  const pending = await fetchPending(app);
+  if (pending) throw createBaselineError(app.what, pending);
+}
+
 /** Fails unless the app works. Returns the time above which a request counts as slow. */
 export async function measureBaseline(app: ChaosApp): Promise<number> {
   const rejectIf = (reason: string | undefined): void => {
-    if (reason === undefined) return;
-    throw new CommandError(
-      `Cannot ${app.what}: it fails without a fault (${reason})\nRun: skein status`,
-    );
+    if (reason !== undefined) throw createBaselineError(app.what, reason);
   };
-  await pollCluster(app, async () => !(await fetchPending(app)), app.timeoutMs);
-  rejectIf(await fetchPending(app));
 
   return withProbe(app.probe, async (samples) => {
     const since = performance.now();
@@ -64,6 +72,9 @@ export async function measureBaseline(app: ChaosApp): Promise<number> {
     };
     if (!(await pollCluster(app, isDone, CHECK_TIMEOUT_MS * STEADY_SAMPLES)))
       rejectIf("its responses do not end");
+    const crash = describeCrashes(await app.exits.collect());
+    if (!app.tolerance.allowsCrashes) rejectIf(crash);
+
     const times = samples.flatMap(({ startedAt, endedAt }) => (endedAt ? endedAt - startedAt : []));
     return SLOW_MARGIN_MS + 2 * (times.sort((a, b) => a - b)[times.length >> 1] ?? 0);
   });
@@ -74,11 +85,13 @@ export async function runTrial(
   fault: PlannedFault,
   view: ChaosView,
   slowMs: number,
-): Promise<FaultOutcome & { readonly cause?: string | undefined }> {
-  const earlier = await listExitedTasks(app);
+): Promise<Trial> {
+  const tasks = view.tasks.filter(({ service }) => app.services.includes(service));
   let pending: string | undefined;
+  const duringFault = (observe: () => Promise<boolean>): Promise<boolean> =>
+    withFault(app, fault, () => app.exits.watch(fault, observe));
 
-  const outcome = await withProbe(app.probe, async (samples) => {
+  const observed = await withProbe(app.probe, async (samples) => {
     const readTraffic = () => ({ samples, now: performance.now(), slowMs });
     const settle = async (timeoutMs: number, findMore?: FindPending): Promise<boolean> => {
       let since = performance.now();
@@ -94,25 +107,45 @@ export async function runTrial(
 
     if (fault.kind === "kill-task" || fault.kind === "restart") {
       const recover = () => settle(app.timeoutMs * fault.tasks.length, expectRestart(fault));
-      const isRecovered = await withFault(app, fault, recover);
-      return decideOutcome(readTraffic(), isRecovered, app.outageMsMax);
+      const isRecovered = await duringFault(recover);
+      return { traffic: structuredClone(readTraffic()), isRecovered, hasFailedOver: isRecovered };
     }
 
     // A fault that ended sooner than the allowed outage could never exceed it.
-    const faultMs = Math.max(FAULT_MS, app.outageMsMax ?? 0);
-    await withFault(app, fault, () => settle(faultMs, expectNode(fault, "down")));
+    const faultMs = Math.max(FAULT_MS, app.tolerance.outageMsMax ?? 0);
+    const hasFailedOver = await duringFault(async () => {
+      const since = performance.now();
+      await settle(faultMs, expectNode(fault, "down"));
+      return isTrafficSteady(readTraffic(), since);
+    });
     const pendingInFault = pending;
     const isRecovered = await settle(app.timeoutMs, expectNode(fault, "ready"));
     if (isRecovered) pending = pendingInFault;
-    return decideOutcome(readTraffic(), isRecovered, app.outageMsMax);
+    return { traffic: structuredClone(readTraffic()), isRecovered, hasFailedOver };
   });
 
-  const isRecovered = outcome.result !== "not-recovered";
-  if (isRecovered && outcome.outageMs === 0) return outcome;
-  const tasks = view.tasks.filter(({ service }) => app.services.includes(service));
-  const expected = [...earlier.map(({ ID }) => ID), ...fault.tasks.map(({ id }) => id)];
-  const crash = await describeCrash(app, expected);
-  return { ...outcome, cause: findOutageCause({ fault, tasks, isRecovered, crash, pending }) };
+  return { fault, tasks, pending, exits: await app.exits.collect(), ...observed };
+}
+
+/** Keeps using the app, and adds to the trial what goes wrong a moment after the recovery. */
+export async function watchAftermath(app: ChaosApp, trial: Trial): Promise<Trial> {
+  const earlier = trial.traffic.samples.filter(({ endedAt }) => endedAt !== undefined);
+  const observed = await withProbe(app.probe, async (samples) => {
+    const since = performance.now();
+    const readTraffic = () => ({
+      samples: [...earlier, ...samples],
+      now: performance.now(),
+      slowMs: trial.traffic.slowMs,
+    });
+    const isWorking = (): boolean =>
+      samples.every(({ error }) => !error) || isTrafficSteady(readTraffic(), since);
+
+    await pollCluster(app, () => false, AFTERMATH_MS);
+    const isRecovered = await pollCluster(app, isWorking, app.timeoutMs);
+    return { traffic: structuredClone(readTraffic()), isRecovered };
+  });
+
+  return { ...trial, ...observed, exits: [...trial.exits, ...(await app.exits.collect())] };
 }
 
 function expectNode(fault: PlannedFault, expected: "down" | "ready"): FindPending {
@@ -130,27 +163,4 @@ function expectRestart({ kind, service }: PlannedFault): FindPending {
     const rollout = services.find(({ name }) => name === service)?.rollout;
     return kind === "restart" && rollout?.state === "failed" ? rollout.reason : undefined;
   };
-}
-
-async function listExitedTasks({ api, services, what }: ChaosApp): Promise<readonly ApiTask[]> {
-  const tasks = await listTasks(
-    api,
-    services.map((name) => `service=${name}`),
-    what,
-  );
-  return tasks.filter(({ Status }) => ["failed", "complete"].includes(Status.State));
-}
-
-async function describeCrash(
-  app: ChaosApp,
-  expected: readonly string[],
-): Promise<string | undefined> {
-  for (const service of app.services) {
-    const exited = await listExitedTasks({ ...app, services: [service] });
-    const task = exited.find(({ ID }) => !expected.includes(ID));
-    if (!task) continue;
-    const line = pickErrorLine(await waitForLastOutput(app.api, service, task.ID));
-    return `${service} crashed (${task.Status.Err ?? "exit 0"})${line && `: ${line}`}`;
-  }
-  return undefined;
 }

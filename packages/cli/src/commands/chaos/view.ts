@@ -1,7 +1,9 @@
 /** Reads what the plan needs to know, from the managers and from the local nodes' files. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { ApiServiceSpec } from "@skein/common/api/objects";
+import type { ApiServiceSpec, ApiTask } from "@skein/common/api/objects";
+import type { NodeId } from "@skein/common/ids";
+import { expandServiceLabels, expandTemplate } from "@skein/common/model/template";
 import { readProcessStat } from "@skein/common/system/process/process-stat";
 import type { ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
@@ -10,7 +12,13 @@ import { getNodeDirectory } from "../../local/paths.ts";
 import { listLiveNodePids, listRunningTasks } from "../../local/processes.ts";
 import { callLauncher, loadCluster } from "../local/target-cluster.ts";
 import { callRoute, getTaskSlot, listTasks } from "../shared/requests.ts";
-import type { ChaosNode, ChaosTask, ChaosView } from "./plan.ts";
+import {
+  type ChaosNode,
+  type ChaosTask,
+  type ChaosView,
+  type Hazard,
+  ON_JOINED_MACHINE,
+} from "./plan.ts";
 
 const ENDED_STATES = ["complete", "shutdown", "failed", "rejected", "orphaned", "remove"];
 
@@ -48,15 +56,16 @@ export async function fetchChaosView({ api, stateDir, what }: ChaosCluster): Pro
     if (!node || !spec?.Name || ENDED_STATES.includes(task.Status.State)) return [];
     const risk = node.isLocal
       ? findTaskRisk(spec, hasAnonymousVolume(getNodeDirectory(stateDir, node.name), task.ID))
-      : "runs on a joined machine";
+      : ON_JOINED_MACHINE;
     return [
       {
         id: task.ID,
         name: `${spec.Name}.${getTaskSlot(task)}`,
         service: spec.Name,
         node: node.name,
-        volume: listVolumes(spec)[0],
+        volume: findVolumeName(spec, task, node.name),
         isSingleton: spec.Labels?.["skein.singleton"] === "true",
+        isStopping: ENDED_STATES.includes(task.DesiredState),
         dependsOn: spec.Labels?.["skein.depends_on"]
           ?.split(",")
           .map((entry) => entry.replace(/=.*/, "").trim()),
@@ -79,18 +88,46 @@ function listVolumes({ TaskTemplate }: ApiServiceSpec): readonly string[] {
     .map((mount) => textAt(mount, "Source"));
 }
 
-export function findTaskRisk(spec: ApiServiceSpec, hasAnonymous: boolean): string | undefined {
+/** The spec may have a template, as in `data-{{.Task.Slot}}`. */
+export function findVolumeName(
+  spec: ApiServiceSpec,
+  task: Pick<ApiTask, "ID" | "ServiceID" | "NodeID" | "Slot">,
+  nodeHostname: string,
+): string | undefined {
+  const [source] = listVolumes(spec);
+  if (source === undefined) return undefined;
+
+  const { ID: taskId, ServiceID: serviceId, NodeID: nodeId = "", Slot: slot = 0 } = task;
+  const name = expandTemplate(expandServiceLabels(source, spec.Labels ?? {}), {
+    serviceId,
+    serviceName: spec.Name ?? "",
+    taskId,
+    slot,
+    nodeId,
+    nodeHostname,
+    nodeLabels: {},
+    ...(slot === 0 && { pinnedTo: nodeId as NodeId }),
+  });
+  return name.ok ? name.value : source;
+}
+
+export function findTaskRisk(spec: ApiServiceSpec, hasAnonymous: boolean): Hazard | undefined {
   const volumes = listVolumes(spec);
   if (hasAnonymous || volumes.includes("")) {
-    return "would lose its anonymous volume or image VOLUME; mount a named volume there";
+    const cause = "would lose its anonymous volume or image VOLUME";
+    return { cause, remedy: "Mount a named volume there." };
   }
 
   const failsOver = spec.Labels?.["skein.placement.volumes"] === "failover";
   const abandoned = volumes.find((name) => failsOver || /{{.*\.(Node|Task\.(ID|Name))/.test(name));
-  if (abandoned) return `could restart without the data in volume ${abandoned}`;
-  if (isJobSpec(spec)) return "is a running job";
-  if (spec.TaskTemplate?.RestartPolicy?.Condition === "none") return "would not be restarted";
-  return undefined;
+  if (abandoned) {
+    const cause = `could restart without the data in volume ${abandoned}`;
+    return { cause, remedy: "Test it with a volume that has a fixed name and stays on its node." };
+  }
+
+  if (isJobSpec(spec)) return { cause: "is a running job", remedy: "Wait until it ends." };
+  if (spec.TaskTemplate?.RestartPolicy?.Condition !== "none") return undefined;
+  return { cause: "would not be restarted", remedy: "Give it the restart condition any." };
 }
 
 export function isJobSpec({ Mode }: ApiServiceSpec): boolean {

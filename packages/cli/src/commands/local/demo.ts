@@ -191,7 +191,7 @@ async function killManager(it: Demo): Promise<number | undefined> {
     tasks: [],
   } as const;
   const hazard = findHazard(fault, view);
-  if (hazard) throw createHazardError(hazard);
+  if (hazard) throw createHazardError(hazard.cause);
 
   const body = { Name: `demo-${Date.now()}-${process.pid}`, Data: "ZGVtbw==" };
   const ms = await timeRecovery(it, fault, "a leader to accept a write", async () => {
@@ -206,7 +206,7 @@ async function killManager(it: Demo): Promise<number | undefined> {
 
 async function killWorker(it: Demo): Promise<number> {
   const planned = planFault({ kind: "kill-node", service: SERVICE }, await fetchChaosView(it));
-  if (!planned.ok) throw createHazardError(planned.error);
+  if (!planned.ok) throw createHazardError(planned.error.cause);
 
   const { target, tasks: killed } = planned.value;
   const ms = await timeRecovery(it, planned.value, "the replicas to be replaced", async () => {

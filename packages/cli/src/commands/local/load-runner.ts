@@ -26,7 +26,6 @@ export interface LoadTest {
 interface RequestOptions {
   readonly url: URL;
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
 }
 
 export interface LoadTestOptions extends RequestOptions {
@@ -69,13 +68,9 @@ export function startLoadTest(options: LoadTestOptions): LoadTest {
 }
 
 /** Resolves to undefined if there is no response. */
-export function fetchHttpStatus({
-  url,
-  timeoutMs,
-  signal,
-}: RequestOptions): Promise<number | undefined> {
+function fetchHttpStatus({ url, timeoutMs }: RequestOptions): Promise<number | undefined> {
   return new Promise((resolve) => {
-    const call = get(url, { agent: false, timeout: timeoutMs, signal }, (response) => {
+    const call = get(url, { agent: false, timeout: timeoutMs }, (response) => {
       response.resume();
       response.on("end", () => resolve(response.statusCode));
       response.on("error", () => resolve(undefined));

@@ -1,0 +1,112 @@
+import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
+import { expect } from "chai";
+import type { Fault } from "./plan.ts";
+import { formatCells, formatSummary, type ObservedRun, type Step, summarizeRun } from "./report.ts";
+import { buildResponse, buildTrial, CRASH, STRICT } from "./testing.ts";
+
+const service = (Name: string, more: ApiServiceSpec = {}): ApiService =>
+  ({ Spec: { Name, Mode: { Replicated: { Replicas: 1 } }, ...more } }) as ApiService;
+const inject = (kind: Fault["kind"], name: string, traffic = ".....", hit = [name]): Step => {
+  const tasks = hit.map((service) => ({ id: service, name: `${service}.1`, service, node: "w1" }));
+  return buildTrial(traffic, { fault: { kind, service: name, target: "t", tasks } });
+};
+const skip = (kind: Fault["kind"], name: string): Step => ({
+  fault: { kind, service: name },
+  skip: { cause: "db.1 has data", remedy: "Move it." },
+});
+
+function observe(
+  steps: Step[],
+  more: Partial<ObservedRun> = {},
+  baseline = buildResponse(200),
+): ObservedRun {
+  const ports = { pages: [{ service: "web", url: baseline.url, baseline }], leftOut: [] };
+  return { services: [service("web")], ports, steps, tolerance: STRICT, ...more };
+}
+
+describe("the report of skein chaos", () => {
+  it("passes only if a fault for the app was injected", () => {
+    const leader = inject("kill-leader", "");
+    const runs = [
+      [skip("restart", "web"), leader],
+      [skip("kill-leader", "")],
+      [leader],
+      [skip("restart", "db"), inject("restart", "web")],
+    ];
+    expect(runs.map((steps) => summarizeRun(observe(steps)).passed)).to.eql([
+      false,
+      false,
+      true,
+      true,
+    ]);
+  });
+
+  it("says in a row what happened", () => {
+    const describe = (step: Step, allowsCrashes = false) =>
+      formatCells(step, { ...STRICT, allowsCrashes }).at(-1);
+    const crashed = buildTrial("x.....", { exits: [CRASH] });
+    expect(describe(buildTrial("....."))).to.equal("recovered");
+    expect(describe(buildTrial("x....."))).to.equal("recovered after an outage");
+    expect(describe(crashed)).to.equal("crashed");
+    expect(describe(crashed, true)).to.equal("recovered after a crash and an outage");
+    expect(summarizeRun(observe([crashed])).counts).to.eql({ passed: 0, failed: 1, skipped: 0 });
+  });
+
+  it("sums up the requests, and names what it left out", () => {
+    const steps = [
+      inject("kill-task", "web", "xx....."),
+      inject("freeze-node", "cache", "x...."),
+      skip("kill-task", "db"),
+      skip("restart", "db"),
+      inject("kill-node", "queue", "x....", ["queue", "web"]),
+    ];
+    const services = ["cache", "db", "queue", "web"].map((name) => service(name));
+    const job = service("seed", { Mode: { ReplicatedJob: {} } });
+    const pages = observe([]).ports?.pages ?? [];
+    const ports = { pages, leftOut: [{ service: "cache", port: 53, cause: "it uses UDP" }] };
+
+    expect(formatSummary(observe(steps, { services: [...services, job], ports }))).to.eql([
+      "",
+      "Not tested:",
+      "  cache, port 53: it uses UDP. Add --check with a command that uses it.",
+      "  db: skipped kill-task, restart, because db.1 has data. Move it.",
+      "  db: the requests may not reach it. Add --check with a command that uses it.",
+      "  queue: the requests may not reach it. Add --check with a command that uses it.",
+      "  seed: jobs get no faults. Run it as a service to test it.",
+      "4 of 17 requests failed. The longest outage lasted 510 ms.",
+      "3 passed, 0 failed, 2 skipped",
+    ]);
+  });
+
+  it("says why the requests prove little about a page", () => {
+    const steps = [inject("restart", "web")];
+    const location = new URL("https://login.example/a?token=1");
+    const hashed = service("web", { Labels: { "skein.lb.policy": "source-hash" } });
+    const cases: [ObservedRun, string[]][] = [
+      [observe(steps), []],
+      [observe(steps, { ports: undefined }), []],
+      [observe([]), ["--only selects no fault for it"]],
+      [observe(steps, {}, buildResponse(401)), ["the requests saw only status 401 from /shop/"]],
+      [
+        observe(steps, {}, buildResponse(302, { location })),
+        ["its redirect to https://login.example was not followed"],
+      ],
+      [
+        observe(steps, { services: [hashed] }),
+        ["with source-hash, the requests may not reach every replica"],
+      ],
+    ];
+    for (const [run, causes] of cases) {
+      expect(summarizeRun(run).untested.map(({ cause }) => cause)).to.eql(causes);
+    }
+  });
+
+  it("mentions sticky sessions only for replicas that lack them", () => {
+    const Mode = { Replicated: { Replicas: 2 } };
+    const specs = [{}, { Mode }, { Mode, Labels: { "skein.http.sticky": "task" } }];
+    const texts = specs.map((spec) =>
+      formatSummary(observe([], { services: [service("web", spec)] })).join(),
+    );
+    expect(texts.map((text) => text.includes("skein.http.sticky"))).to.eql([false, true, false]);
+  });
+});

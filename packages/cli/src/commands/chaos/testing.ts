@@ -1,0 +1,39 @@
+/** Builds observations for the tests of the verdict. */
+import type { TaskExit, Tolerance, Traffic, Trial } from "./outcome.ts";
+import type { PageResponse } from "./visit.ts";
+
+export const STRICT: Tolerance = { outageMsMax: undefined, allowsCrashes: false };
+export const CRASH: TaskExit = {
+  service: "web",
+  isCrash: true,
+  error: "exit 1",
+  line: "Error: lost",
+};
+
+/** A request every 500 ms: `.` succeeds, `x` fails, `s` takes 3 s, and `?` has not ended. */
+export function parseTraffic(text: string): Traffic {
+  const samples = [...text].map((mark, at) => ({
+    startedAt: at * 500,
+    ...(mark !== "?" && { endedAt: at * 500 + (mark === "s" ? 3000 : 10) }),
+    ...(mark === "x" && { error: "500" }),
+  }));
+  return { samples, now: text.length * 500, slowMs: 1000 };
+}
+
+export function buildTrial(traffic: string, more: Partial<Trial> = {}): Trial {
+  return {
+    fault: { kind: "kill-task", service: "web", target: "web.1", tasks: [] },
+    tasks: [],
+    traffic: parseTraffic(traffic),
+    isRecovered: true,
+    hasFailedOver: true,
+    pending: undefined,
+    exits: [],
+    ...more,
+  };
+}
+
+export function buildResponse(status: number, more: Partial<PageResponse> = {}): PageResponse {
+  const url = new URL("http://127.0.0.1:8080/shop/");
+  return { url, status, headers: {}, html: undefined, location: undefined, ...more };
+}
