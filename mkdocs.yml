@@ -96,6 +96,7 @@ nav:
       - reference/deployments.md
       - reference/networking.md
       - reference/volumes.md
+      - reference/chaos.md
       - reference/problems.md
       - reference/errors.md
       - reference/metrics.md
