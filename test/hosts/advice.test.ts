@@ -6,6 +6,9 @@ import { ALONE, JOINED, Pi, STAYS_NOTICE } from "./pi.ts";
 
 const WAIT_MS = 60_000;
 const ADVICE = /^ *(?:Run|[Oo]n the machine of skein up, run): (.*)$/gm;
+const SHARING_SERVER = `import http.server as h, socketserver as s
+s.TCPServer.allow_reuse_port = True
+s.TCPServer(("", 8123), h.SimpleHTTPRequestHandler).serve_forever()`;
 
 for (const layout of [ALONE, ...JOINED]) {
   describe(`a new user on a local cluster, ${layout.title}`, function () {
@@ -71,6 +74,23 @@ for (const layout of [ALONE, ...JOINED]) {
       await complaint(`${run} -d --update -- python3 -m http.server`, /0 settings changed/, 0);
       await host.ok("skein rm site");
     });
+
+    // Only this machine's tasks can be observed.
+    if (layout === ALONE) {
+      it("publishes a project's own port, and separates replicas that share it", async () => {
+        await host.ok(`mkdir shared
+        echo 'web: exec python3 serve.py' >shared/Procfile
+        echo '${SHARING_SERVER}' >shared/serve.py`);
+        const run = "skein run ./shared --replicas 2 --update-monitor 1s";
+        const { code, out, err } = await host.run(run);
+        expect(code, err).to.equal(0);
+        expect(err).to.match(/listens on port 8123\..*share port 8123.*gets its own network/s);
+        await shows(`curl -sSf ${/http:\S+/.exec(out)}`, /serve\.py/);
+
+        await complaint(`${run} -d --update`, /0 settings changed/, 0);
+        await host.ok("skein rm shared");
+      });
+    }
 
     it("corrects a command in quotes, and leaves a working program in its network", async () => {
       await follow(

@@ -112,3 +112,7 @@ export function parseSocketInode(link: string): number | undefined {
   const found = /^socket:\[(\d+)\]$/.exec(link)?.[1];
   return found === undefined ? undefined : Number(found);
 }
+
+export function formatEndpoint(address: string, port: number): string {
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}

@@ -67,3 +67,16 @@ export function parsePids(text: string): readonly number[] {
 export function selectPids(names: readonly string[]): readonly number[] {
   return names.map(Number).filter(Number.isInteger);
 }
+
+type ProcessRow = Pick<ProcessStat, "pid" | "parent" | "group">;
+
+/** The members of the group that `leader` leads, and all that descend from one of them. */
+export function listGroupProcesses(all: readonly ProcessRow[], leader: number): readonly number[] {
+  const found = new Set<number>();
+  for (const row of all) if (row.pid === leader || row.group === leader) found.add(row.pid);
+  for (let before = -1; before < found.size; ) {
+    before = found.size;
+    for (const row of all) if (found.has(row.parent)) found.add(row.pid);
+  }
+  return [...found].toSorted((a, b) => a - b);
+}

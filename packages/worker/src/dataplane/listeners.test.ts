@@ -1,5 +1,6 @@
+import { listGroupProcesses } from "@skein/common/proc-stat";
 import { expect } from "chai";
-import { formatWrongAddress, listGroupProcesses } from "./listeners.ts";
+import { formatWrongAddress } from "./listeners.ts";
 
 describe("a task's listeners", () => {
   it("takes the group and all that descend from it, in whatever order they are listed", () => {

@@ -1,7 +1,6 @@
 /** A task's listening sockets, and the warnings for one that does not listen at its own address. */
 import { NOT_LISTENING_YET_SUFFIX, PARTLY_LISTENING_TEXT } from "@skein/common/model/task";
-import type { TcpRow } from "@skein/common/proc-net";
-import type { ProcessStat } from "@skein/common/proc-stat";
+import { formatEndpoint, type TcpRow } from "@skein/common/proc-net";
 
 /** Listening sockets named in one warning. */
 const NAMED_SOCKETS_MAX = 3;
@@ -13,19 +12,6 @@ export type ListenSocket = Pick<TcpRow, "address" | "port" | "inode" | "waiting"
  * case the task is trusted.
  */
 export type ListenSocketScan = readonly ListenSocket[] | undefined;
-
-type ProcessRow = Pick<ProcessStat, "pid" | "parent" | "group">;
-
-/** The members of the group that `leader` leads, and all that descend from one of them. */
-export function listGroupProcesses(all: readonly ProcessRow[], leader: number): readonly number[] {
-  const found = new Set<number>();
-  for (const row of all) if (row.pid === leader || row.group === leader) found.add(row.pid);
-  for (let before = -1; before < found.size; ) {
-    before = found.size;
-    for (const row of all) if (found.has(row.parent)) found.add(row.pid);
-  }
-  return [...found].toSorted((a, b) => a - b);
-}
 
 /** A warning like `web.1 listens on 0.0.0.0:8000, not on 127.65.0.5:3000: use $HOST and $PORT`. */
 export function formatWrongAddress(
@@ -63,8 +49,4 @@ export function formatPortConflict(name: string, address: string, port: number):
   const endpoint = formatEndpoint(address, port);
   const cause = `it listens on port ${port} on all addresses`;
   return `${endpoint} is served by a process other than ${name}: ${cause}`;
-}
-
-export function formatEndpoint(address: string, port: number): string {
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }

@@ -18,11 +18,10 @@
  */
 import { compareIds, type TaskId } from "@skein/common/ids";
 import type { WarningCode } from "@skein/common/model/message-codes";
-import { isListeningOn } from "@skein/common/proc-net";
+import { formatEndpoint, isListeningOn } from "@skein/common/proc-net";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
   formatClosedPorts,
-  formatEndpoint,
   formatNotListening,
   formatPortConflict,
   formatStalledPort,

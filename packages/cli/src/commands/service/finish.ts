@@ -3,8 +3,9 @@
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, getServiceName } from "../shared/requests.ts";
 import { findLocalCluster, type GlobalFlags, print, printJson } from "../shared/target.ts";
-import { waitForLocalService } from "./fixed-port.ts";
+import { type LocalRun, waitForLocalService } from "./fixed-port.ts";
 import type { SecretConfigFlags } from "./flags/secret-config.ts";
+import type { TentativePort } from "./port-search.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { waitForService, withInterruptNotice } from "./wait.ts";
 
@@ -19,6 +20,8 @@ export type ServiceCommandFlags = GlobalFlags &
     readonly rollback?: boolean;
     /** The service's logs are already on the screen. */
     readonly watch?: boolean;
+    /** No option. `skein run DIRECTORY` sets it. */
+    readonly tentativePort?: TentativePort | undefined;
   };
 
 export const DETACH_OPTION = [
@@ -46,7 +49,7 @@ export interface WrittenService {
 export async function finishServiceCommand(
   flags: ServiceCommandFlags,
   written: readonly WrittenService[],
-  { isFresh = false }: { readonly isFresh?: boolean } = {},
+  run?: LocalRun,
 ): Promise<void> {
   const done: { readonly id: string; readonly name: string }[] = [];
   const startedAt = performance.now();
@@ -77,8 +80,8 @@ export async function finishServiceCommand(
         ? waitForService(options)
         : waitForLocalService(
             { ...options, localCommand: formatSelfCommand(flags) },
-            local.file,
-            isFresh,
+            local,
+            run && { ...run, tentative: flags.tentativePort },
           ),
     );
     if (flags.json !== true) print(`${name} is ${running.text}`);

@@ -32,7 +32,9 @@ export function describeDroppedVariables(
 ): string | undefined {
   const listNames = ({ TaskTemplate }: ApiServiceSpec): readonly string[] =>
     (TaskTemplate?.ContainerSpec?.Env ?? []).map(getVariableName);
-  const dropped = listNames(current).filter((name) => !listNames(next).includes(name));
+  // A task with a published port gets `PORT` anyway.
+  const kept = [...listNames(next), ...(next.EndpointSpec?.Ports?.length ? ["PORT"] : [])];
+  const dropped = listNames(current).filter((name) => !kept.includes(name));
   if (dropped.length === 0) return undefined;
   return (
     `Warning: this unsets ${dropped.join(", ")}. ` +

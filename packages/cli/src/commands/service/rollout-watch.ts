@@ -56,14 +56,22 @@ export class RolloutWatch {
     return this.#timeoutMs ?? BLOCKED_MS_MAX;
   }
 
-  check(reported: Rollout, digests: SpecDigests | undefined, now: number): WatchResult {
+  /** `isPortTentative`: the command still looks for the port, so another one is no mistake. */
+  check(
+    reported: Rollout,
+    digests: SpecDigests | undefined,
+    now: number,
+    isPortTentative = false,
+  ): WatchResult {
     const own = this.#findOwn(reported, digests);
     if (own === undefined) return { kind: "superseded", rollout: reported };
     const { state, cause, ready } = own.rollout;
     if (state === "failed") return { kind: "failed", ...own };
     if (state === "complete") return { kind: own.rollback ? "failed" : "complete", ...own };
     const isMisconfigured =
-      state === "blocked" && MISCONFIGURED.has(cause) && (cause === "wrong-address" || ready === 0);
+      state === "blocked" &&
+      MISCONFIGURED.has(cause) &&
+      (cause === "wrong-address" ? !isPortTentative : ready === 0);
     this.#misconfiguredSince = isMisconfigured ? (this.#misconfiguredSince ?? now) : undefined;
     if (now - (this.#misconfiguredSince ?? now) >= MISCONFIGURED_MS_MAX) {
       return { kind: "failed", ...own };

@@ -10,6 +10,7 @@ import { readTextFile } from "../../stack/read-text.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { CommandError, findLocalCluster, orFail, printNotice } from "../shared/target.ts";
 import type { ServiceCommandFlags } from "./finish.ts";
+import type { TentativePort } from "./port-search.ts";
 import { planPort } from "./project-port.ts";
 import { readProject, STATIC_SERVER_PATH } from "./read-project.ts";
 import { formatRunOptions, parseRunLine, type RunLine } from "./run-line.ts";
@@ -39,7 +40,7 @@ export function namesProject({ command: [word = ""], isSeparated }: RunLine, fla
 export async function runProject(
   parser: Command,
   { options, command: [directory = "", ...rest], isLogged }: RunLine,
-  rerun: (words: readonly string[]) => Promise<void>,
+  rerun: (words: readonly string[], port?: TentativePort) => Promise<void>,
 ): Promise<void> {
   const { operands, unknown } = parser.parseOptions(rest);
   const flags = parser.optsWithGlobals<RunFlags>();
@@ -52,7 +53,7 @@ export async function runProject(
   const words = plan.words.map((word) =>
     word === STATIC_SERVER_PATH ? readFileSync(word, "utf8") : word,
   );
-  return rerun(words).catch((error: unknown) => {
+  return rerun(words, plan.tentativePort).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(error.message + plan.fallback) : error;
   });
 }
@@ -114,6 +115,7 @@ export function planProjectRun(
   return {
     words: [...line.options, ...words],
     notice: `Running: ${format(words)}${notes}`,
+    tentativePort: reach.tentative,
     fallback: kind === "node" ? withoutImage : "",
   };
 }

@@ -130,12 +130,9 @@ describe("skein run DIRECTORY", () => {
     expect(plan({ ...EXPRESS, Procfile: "web: node a" })).to.include("DIR -- sh -c 'node a'\n");
   });
 
-  it("publishes no port on a remote cluster, nor for what is no server, and says how to", () => {
+  it("publishes no port on a remote cluster, and says how to", () => {
     expect(plan(INSTALLED, { isLocal: false })).to.include(
       `${RUN} -e PORT=3000 --build DIR\nNo port is published. To reach a server, add -p 8080:3000`,
-    );
-    expect(plan({ Procfile: "worker: ./work" })).to.include(
-      `${RUN} --bundle DIR -- sh -c ./work\nNo port is published`,
     );
   });
 
@@ -208,7 +205,7 @@ describe("skein run DIRECTORY", () => {
       /its compose\.yaml describes a stack.*\nRun: cd DIR && skein --cluster two deploy$/,
     );
     expect(plan({ "docker-compose.yml": "", Dockerfile: "FROM a" })).to.match(
-      /skein deploy\nTo run only the app: skein run --name shop --build DIR$/,
+      /skein deploy\nTo run only the app: skein run --name shop .*--build DIR$/,
     );
     expect(plan({ "compose.yml": "" }, { name: "My App" })).to.match(/ deploy my-app$/);
     expect(plan({ "compose.yml": "name: a" }, { name: "My App" })).to.match(/ deploy$/);

@@ -36,6 +36,8 @@ import { keepAutomaticNetwork } from "./fixed-port.ts";
 import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-config.ts";
 import { addSpecFlags, applyCreateFlags } from "./flags/spec-flags.ts";
 import { printLogs } from "./logs.ts";
+import { carryPortOver } from "./observed-port.ts";
+import type { TentativePort } from "./port-search.ts";
 import { describeDroppedVariables, describeOtherSource, SOURCE_DIRECTORY_LABEL } from "./rerun.ts";
 import {
   checkQuotedCommand,
@@ -59,8 +61,10 @@ interface Started extends WrittenService {
 
 export function addRunCommand(program: SkeinCommand): void {
   let argv: readonly string[] = process.argv.slice(2);
-  const rerun = async (words: readonly string[]): Promise<void> => {
+  let tentativePort: TentativePort | undefined;
+  const rerun = async (words: readonly string[], port?: TentativePort): Promise<void> => {
     argv = words;
+    tentativePort = port;
     await program.parseAsync(words, { from: "user" });
   };
   const command = program
@@ -108,7 +112,9 @@ export function addRunCommand(program: SkeinCommand): void {
         });
       }
       const line = parseRunLine(argv, args, process.stderr.isTTY !== true);
-      return namesProject(line, flags) ? runProject(command, line, rerun) : run(line, flags);
+      return namesProject(line, flags)
+        ? runProject(command, line, rerun)
+        : run(line, { ...flags, tentativePort });
     });
 }
 
@@ -232,6 +238,7 @@ async function updateExisting(
   const name = flags.name ?? "";
   const what = `update service ${name}`;
   const current = await callRoute(api, "GET /services/{id}", what, { id: name, isExact: true });
+  await carryPortOver(api, current, spec, flags);
   const edit = (found: ApiService): SpecJson => buildRedeploySpec(found, spec, flags);
   const query = { service: name };
   const plan = await callRoute(api, "POST /skein/v1/plan", what, { query, body: edit(current) });

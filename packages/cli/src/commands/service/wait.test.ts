@@ -1,6 +1,6 @@
 import { fail, ok } from "@skein/common/result";
 import { expect } from "chai";
-import { checkStillRequested } from "./wait.ts";
+import { checkStillRequested, hasFailureOutput } from "./wait.ts";
 
 describe("a wait for a rollout", () => {
   const LOST = fail({ status: 0, message: "connection reset" });
@@ -19,6 +19,15 @@ describe("a wait for a rollout", () => {
 
   it("gives up at its timeout, and says that the rollout goes on", async () => {
     expect(await poll([LOST], { timeoutMs: 1 })).to.match(/connection reset.*rollout goes on/s);
+  });
+
+  it("shows a task's output for a failed update only if that task failed it", () => {
+    for (const cause of ["update-paused", "rollback-paused", "rolled-back"]) {
+      expect(hasFailureOutput(cause), cause).to.equal(false);
+      expect(hasFailureOutput(cause, "t1", "failed"), cause).to.equal(true);
+    }
+    expect(hasFailureOutput("crash-loop", "t1", "failed")).to.equal(true);
+    expect(hasFailureOutput("crash-loop", "t1", "rejected")).to.equal(false);
   });
 
   it("does not repeat a poll that was refused", async () => {

@@ -30,17 +30,22 @@ export interface ConvergeOptions extends WatchOptions, EstimateOptions {
   readonly isFollowed?: boolean;
   /** When the command began to wait, if it waits for several services. */
   readonly startedAt?: number;
-  /** Printed if a task is slow to open its port, where the node cannot see what it listens on. */
+  /** Printed if a task is slow to open its port. */
   readonly portHint?: string;
   /** For a local cluster: `skein` with the flags that select it. */
   readonly localCommand?: string;
   /** True for a failure that the caller will repair. Its output is not printed. */
   readonly isRepairable?: (failed: FailedService) => boolean;
+  /** Called at every poll if the caller may change the published port. */
+  readonly reviewPort?: (now: number, isPaused: boolean) => Promise<PortReview>;
   /** A line that is shared with the watchers of other services. */
   readonly progress?: ProgressLine;
   /** Resolves when this watcher may poll again. */
   readonly throttle?: () => Promise<void>;
 }
+
+/** A `tentative` port need not be open. A `wrong` one ends the wait. */
+export type PortReview = "tentative" | "final" | "wrong";
 
 export interface ConvergeResult {
   /** "running: 3 of 3 running, http://127.0.0.1:8080/" */
@@ -94,9 +99,11 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       if (explained === undefined) return { text: "removed" };
       const reported = explained.rollout ?? (await estimateRollout(options, estimator, explained));
       const now = performance.now();
-      const result = watch.check(reported, explained.specDigests, now);
+      const port = await options.reviewPort?.(now, reported.cause === "update-paused");
+      const result = watch.check(reported, explained.specDigests, now, port === "tentative");
       const { kind, rollout } = result;
       if (kind === "superseded") throw new SupersededError(name);
+      if (port === "wrong") return { text: "starting" };
       if (kind === "failed") return await failWithOutput(options, result, explained);
       if (!options.quiet) printNotices(progress, trial.check(rollout.trial));
       if (kind === "complete") return await describeResult(options, rollout, explained, progress);
@@ -172,7 +179,7 @@ export function isUnavailable({ status, code }: ApiCallError): boolean {
 }
 
 /** `codes` asks for `UpdateStatus.FailedTask`. */
-function fetchService({ api, id, name }: ConvergeOptions): Promise<ApiService> {
+export function fetchService({ api, id, name }: ConvergeOptions): Promise<ApiService> {
   const query = { codes: "1" };
   return callRoute(api, "GET /services/{id}", `watch service ${name}`, { id, query });
 }
@@ -244,6 +251,15 @@ const FAILED_UPDATES: Readonly<Record<string, FailureCause["update"]>> = {
   "rolled-back": "rolled-back",
 };
 
+const ENDED_TASKS: ReadonlySet<string> = new Set(["crash-loop", "task-ended"]);
+
+/** Whether a task's output explains the failure. `state` is that of the task, if it still exists. */
+export function hasFailureOutput(cause: string, taskId?: string, state?: string): boolean {
+  // An update that names no task was stopped by something else, such as a failed migration.
+  if (FAILED_UPDATES[cause] !== undefined) return taskId !== undefined;
+  return ENDED_TASKS.has(cause) && state !== "rejected";
+}
+
 async function failWithOutput(
   options: ConvergeOptions,
   { rollout, rollback }: WatchResult,
@@ -256,15 +272,15 @@ async function failWithOutput(
   const tasks = await listTasks(api, [`service=${id}`], `watch service ${name}`);
   const task = tasks.find(({ ID }) => ID === taskId);
   const update = FAILED_UPDATES[code];
-  const hasEnded = code === "crash-loop" || code === "task-ended";
-  const hasOutput = update !== undefined || (hasEnded && task?.Status.State !== "rejected");
+  const hasOutput = hasFailureOutput(code, taskId, task?.Status.State);
   const output = hasOutput ? await waitForLastOutput(api, id, taskId) : [];
   const problem = code === "wrong-address" ? problems.find(({ isFinal }) => isFinal) : undefined;
   const own = problem === undefined ? text : formatPortProblem(problem);
   const failure = rollback && !isRestored ? `${rollback.reason}, and then ${own}` : own;
   const remedy = problem?.remedy.startsWith("skein ") ? problem.remedy : undefined;
   const isRetried = code === "crash-loop" || rollout.state === "blocked";
-  const cause = { task, isRetried, hasEnded: hasOutput || hasEnded, ...(update && { update }) };
+  const hasEnded = hasOutput || ENDED_TASKS.has(code);
+  const cause = { task, isRetried, hasEnded, ...(update && { update }) };
   const failed = { name, spec, failure, cause, output, remedy, localCommand };
   const lines = isFollowed || isRepairable?.(failed) ? [] : output;
   for (const line of lines) printNotice(`  ${line}`);

@@ -2,9 +2,14 @@
 import { readdir, readFile } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parseSocketInode } from "@skein/common/proc-net";
-import { type ProcessStat, parsePids, parseProcessStat, selectPids } from "@skein/common/proc-stat";
+import {
+  listGroupProcesses,
+  type ProcessStat,
+  parsePids,
+  parseProcessStat,
+  selectPids,
+} from "@skein/common/proc-stat";
 import { readProcLink, readProcOrEmpty } from "@skein/common/system/process/proc-file";
-import { listGroupProcesses } from "../../listeners.ts";
 
 /** Processes of one task whose sockets are inspected. */
 const TASK_PROCESSES_MAX = 256;
