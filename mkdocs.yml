@@ -93,6 +93,7 @@ nav:
       - reference/cli.md
       - reference/labels.md
       - reference/environment.md
+      - reference/projects.md
       - reference/deployments.md
       - reference/networking.md
       - reference/volumes.md

@@ -1,8 +1,16 @@
-/** `skein run .` with projects that write files, static sites, and directories of the same name. */
+/** `skein run .` with projects that write files or are built, static sites, and equal names. */
 import fs from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
+import { ApiClient } from "@skein/cli/api/client";
+import { readClusterFile, toSocketPath } from "@skein/cli/local/cluster-file";
+import {
+  getSnapshotDirectory,
+  listProjectSnapshots,
+  PROJECT_SNAPSHOT_GRACE_MS,
+  pruneProjectSnapshots,
+} from "@skein/cli/local/project-snapshots";
 import { shellQuote } from "@skein/cli/output/text";
 import { expect } from "chai";
 import fc from "fast-check";
@@ -72,6 +80,50 @@ describe("a project on a local cluster", function () {
       });
     });
   }
+
+  it("builds once, and keeps each build for as long as a rollback can return to it", async () => {
+    const directory = writeProject("built", {
+      "package.json": '{ "scripts": { "build": "echo $$ | cat word - >page" } }',
+      Procfile: "web: node server.js",
+      ".env": 'GREETING="private"\nPORT=1\n',
+      word: "one",
+      "server.js": `const page = process.env.GREETING + require("fs").readFileSync("page");
+        require("http").createServer((_, response) => response.end(page)).listen(process.env.PORT)`,
+    });
+    const run = ["run", directory, "--replicas", "2", "--update", ...SHORT_MONITOR];
+    const printed = await skein(...run);
+    const { body: first } = await request(printed, "/");
+    expect(first).to.match(/^privateone\d+\n$/);
+    for (const task of ["built.1", "built.2"])
+      expect(await skein("exec", task, "sh", "-c", "printf $GREETING; cat page")).to.equal(first);
+    const inspected = await skein("service", "inspect", "built");
+    expect(printed + inspected).not.to.include("private");
+    const firstVersion = String(JSON.parse(inspected)[0].Version.Index);
+    expect(fs.readdirSync(directory)).not.to.include("page");
+
+    // The first build is then neither the current nor the previous version.
+    fs.writeFileSync(join(directory, "word"), "two");
+    expect((await request(await skein(...run), "/")).body).to.include("two");
+    await skein("service", "update", "--label-add", "a=b", "--detach", "built");
+
+    const read = readClusterFile(shell.stateDir("one"));
+    if (!read.ok) throw new Error("no cluster file");
+    const file = read.value;
+    const snapshots = getSnapshotDirectory(shell.stateDir("one"), file.clusterId);
+    const api = new ApiClient([toSocketPath(file.api)]);
+    const countKept = async (): Promise<number> => {
+      await pruneProjectSnapshots(snapshots, api, Date.now() + 2 * PROJECT_SNAPSHOT_GRACE_MS);
+      return listProjectSnapshots(snapshots).length;
+    };
+    expect(await countKept()).to.equal(2);
+    await skein("rollback", "built", "--to", firstVersion);
+    expect((await request(printed, "/")).body).to.equal(first);
+
+    await skein("rm", "built");
+    await eventually(30_000, "the builds are deleted", async () => {
+      expect(await countKept()).to.equal(0);
+    });
+  });
 
   it("serves a static site, but no dotfile and nothing outside it", async () => {
     const site = { "index.html": "home", "app.js": "", "a b/index.html": "inner" };

@@ -59,9 +59,29 @@ describe("what is sent to a builder", () => {
     expect(readBuildContext({ directory }).dockerfile).to.match(order);
   });
 
+  it("keeps the development packages if the start may need one", () => {
+    const generate = (scripts: object, files: Record<string, string> = {}): string => {
+      write({ "package.json": { scripts, devDependencies: { tsx: "4" } }, ...files });
+      return readBuildContext({ directory }).dockerfile;
+    };
+    const kept = /ARG DEV_PACKAGES=include\n.*npm (install|prune) --\$\{DEV_PACKAGES\}=dev/s;
+    for (const start of ["tsx a.ts", "node --import tsx a.ts", "node a.js && b"]) {
+      expect(generate({ start })).to.match(kept);
+      expect(generate({ start, build: "b" }))
+        .to.match(kept)
+        .and.not.include("--omit");
+    }
+    expect(generate({ start: "A=1 node a.js", build: "b" })).to.include("prune --omit=dev");
+    expect(generate({ start: "node a.js" }, { Procfile: "web: tsx a.ts" })).to.match(kept);
+    expect(generate({ start: "node a.js >log" }, { "yarn.lock": "" })).not.to.include("install");
+  });
+
   for (const [node, nvmrc, version] of [
     [undefined, "", 24],
     [">=18", "lts/*\n", 24],
+    [undefined, "lts/iron\n", 20],
+    [undefined, "lts/Jod", 22],
+    [undefined, "lts/unknown", 24],
     ["latest", "", 24],
     [">=18", "\ufeff# as in CI\r\nv22.11.0\r\n", 22],
     ["^20.11.1", "22", 20],

@@ -26,7 +26,7 @@ const manifestSchema = v.object({
   engines: texts,
   workspaces: v.optional(v.unknown()),
 });
-type Manifest = v.InferOutput<typeof manifestSchema>;
+export type NodeManifest = v.InferOutput<typeof manifestSchema>;
 
 const MAIN_FILES = ["server", "index", "app", "main"].flatMap((name) => [
   `${name}.js`,
@@ -34,6 +34,11 @@ const MAIN_FILES = ["server", "index", "app", "main"].flatMap((name) => [
 ]);
 const NPM =
   "RUN --mount=type=cache,target=/root/.npm --mount=type=secret,id=npmrc,target=/root/.npmrc npm";
+
+const FOREIGN_LOCK_FILES = ["yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb"];
+
+/** `npm start` is judged by its script. An option before the file may load a package. */
+const RUNS_ONE_FILE = /^(npm start|(\w+=[\w.]* +)*node (--enable-source-maps )?[\w./][\w ./=-]*)$/;
 
 const STOP_SCRIPT = "/stop-on-sigterm.cjs";
 const COPY_STOP_SCRIPT = `COPY <<END ${STOP_SCRIPT}
@@ -59,7 +64,7 @@ export function generateNodeDockerfile(directory: string): string {
     `ARG NODE_IMAGE=node:${version}-slim`,
     "FROM $NODE_IMAGE AS build",
     "WORKDIR /app",
-    ...installSteps(manifest, has),
+    ...installSteps(manifest, has, mayStartWithTools(directory, manifest)),
     "",
     "FROM $NODE_IMAGE",
     "ENV NODE_ENV=production",
@@ -81,7 +86,7 @@ function readVersionFile(directory: string): string {
 }
 
 /** Without a package.json, the manifest is empty. */
-export function readNodeManifest(directory: string): Result<Manifest, string> {
+export function readNodeManifest(directory: string): Result<NodeManifest, string> {
   const path = join(directory, "package.json");
   try {
     // As for npm, a byte order mark is allowed.
@@ -92,21 +97,44 @@ export function readNodeManifest(directory: string): Result<Manifest, string> {
   }
 }
 
-function installSteps(manifest: Manifest, has: (name: string) => boolean): readonly string[] {
+/**
+ * Whether the app's start may need a development package. Only `node FILE` surely does not: a
+ * package's command may have any name, and may load other tools, as for a config in TypeScript.
+ */
+function mayStartWithTools(directory: string, manifest: NodeManifest): boolean {
+  const { scripts, devDependencies, workspaces } = manifest;
+  if (Object.keys(devDependencies).length === 0 && workspaces === undefined) return false;
+
+  const procfile = join(directory, "Procfile");
+  const lines = existsSync(procfile) ? readFileSync(procfile, "utf8").split("\n") : [];
+  const processes = lines.flatMap((line) => /^[^#:]+:(.*)/.exec(line)?.[1] ?? []);
+  const commands = [scripts["prestart"], scripts["start"], ...processes];
+  return commands.some((command) => command !== undefined && !RUNS_ONE_FILE.test(command.trim()));
+}
+
+function installSteps(
+  manifest: NodeManifest,
+  has: (name: string) => boolean,
+  keepsTools: boolean,
+): readonly string[] {
   const { scripts, dependencies, optionalDependencies, devDependencies, workspaces } = manifest;
   const hasHooks = ["preinstall", "install", "postinstall", "prepare"].some(
     (hook) => hook in scripts,
   );
   const needsTools = hasHooks || "build" in scripts;
   const versions = Object.values({ ...dependencies, ...optionalDependencies });
-  if (versions.length === 0 && !needsTools && workspaces === undefined) return ["COPY . ."];
   const lock = ["npm-shrinkwrap.json", "package-lock.json"].find(has);
-  const foreign = ["yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb"].find(has);
-  if (lock === undefined && foreign !== undefined) {
+  const foreign = lock === undefined ? FOREIGN_LOCK_FILES.find(has) : undefined;
+
+  // An app that only may need a tool is not refused for its lock file.
+  const needsPackages = versions.length > 0 || needsTools || workspaces !== undefined;
+  if (!needsPackages && (!keepsTools || foreign !== undefined)) return ["COPY . ."];
+  if (foreign !== undefined)
     throw new Error(`${foreign} is not supported, only npm lock files are\nWrite a Dockerfile.`);
-  }
+
   const flags = "--no-audit --no-fund --no-update-notifier";
-  const tools = needsTools ? "--include=dev" : "--omit=dev";
+  const kept = keepsTools ? `--\${DEV_PACKAGES}=dev` : "--omit=dev";
+  const tools = needsTools ? "--include=dev" : kept;
   const install = `${NPM} ${lock ? "ci" : "install"} ${tools} ${flags}`;
   const isLocal = (version: string): boolean => /^(file:|\.)/.test(version);
   const readsSources =
@@ -115,15 +143,16 @@ function installSteps(manifest: Manifest, has: (name: string) => boolean): reado
     [...versions, ...Object.values(devDependencies)].some(isLocal);
   const manifests = lock ? `package.json ${lock}` : "package.json";
   return [
+    ...(keepsTools ? ["ARG DEV_PACKAGES=include"] : []),
     ...(readsSources ? ["COPY . .", install] : [`COPY ${manifests} ./`, install, "COPY . ."]),
     ...("build" in scripts ? ["RUN npm run build"] : []),
-    ...(needsTools ? [`${NPM} prune --omit=dev ${flags}`] : []),
+    ...(needsTools ? [`${NPM} prune ${kept} ${flags}`] : []),
   ];
 }
 
 /** Bypasses npm when the result is the same, so that signals reach the app. */
 export function findStartCommand(
-  { scripts, main }: Manifest,
+  { scripts, main }: NodeManifest,
   has: (name: string) => boolean,
 ): string[] | undefined {
   const { start } = scripts;

@@ -27,6 +27,7 @@ import {
   getSocketDirectory,
 } from "./paths.ts";
 import { listLiveClusterPids } from "./processes.ts";
+import { getSnapshotDirectory } from "./project-snapshots.ts";
 
 const NODE_DIRECTORY = /^(manager|worker)-\d{1,3}$/;
 /** The files that a local cluster keeps beside its nodes' directories. All others are not ours. */
@@ -39,6 +40,7 @@ const CLUSTER_FILES = new RegExp(
     "dashboard-address\\.json",
     "lock(\\..+)?",
     "authority",
+    "projects",
     "dashboard-lock",
     "turns-\\d+",
   ].join("|")})$`,
@@ -249,7 +251,12 @@ export async function purgeStateDirectory(
     const directory = getNodeDirectory(stateDir, name);
     if (config.ok) {
       const cache = resolveBundleDirectory(directory, config.value.nodeId);
-      await Promise.allSettled([resumeRemovals(dirname(cache)), removeTree(cache)]);
+      const snapshots = getSnapshotDirectory(stateDir, config.value.clusterId);
+      await Promise.allSettled([
+        resumeRemovals(dirname(cache)),
+        removeTree(cache),
+        removeTree(snapshots),
+      ]);
     }
     await removeTree(directory);
   }

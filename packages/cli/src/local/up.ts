@@ -25,6 +25,7 @@ import { getReadyTimeoutMs, type ReadyWaitOptions, waitForNodesReady } from "./n
 import { claimSocketDirectory, getLauncherSocketPath, makePrivateDirectory } from "./paths.ts";
 import { chooseLocalNetworkMode } from "./planes.ts";
 import { killTasks, listLiveClusterPids } from "./processes.ts";
+import { superviseProjectSnapshots } from "./project-snapshots.ts";
 import { endOrphanedNodes, repairCluster } from "./repair.ts";
 import {
   checkDiskSpace,
@@ -190,6 +191,7 @@ async function startLocked(
   if (!keepsTasks) await killTasks(options.stateDir, file.nodes);
   const { stateDir, restartAfterMs, warn, progress } = options;
   const launcher = new Launcher({ stateDir, file, restartAfterMs, warn, progress });
+  superviseProjectSnapshots(stateDir, file, warn);
   let settle: (failed: string | undefined) => void = () => undefined;
   const readiness = new Promise<string | undefined>((resolve) => {
     settle = resolve;

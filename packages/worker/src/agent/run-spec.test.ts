@@ -123,6 +123,15 @@ describe("the run spec", () => {
       expect(isWritable(process)).to.equal(undefined);
   });
 
+  it("treats a project snapshot like a bundle, and lets no .env replace a given variable", () => {
+    const labels = { "skein.writable": "true", "skein.dotenv": "true" };
+    const directory = "/state/skein-project-0123abcd-1-2/apps/web";
+    const { isWritable, dotenv } = built({ process: { labels, directory, env: ["A=1=2"] } });
+    expect(isWritable).to.equal(true);
+    expect(dotenv?.fixed).to.include.members(["A", "SKEIN_TASK_SLOT"]);
+    expect(built({ process: { labels, directory: "/home/a" } }).dotenv).to.equal(undefined);
+  });
+
   it("expands templates in values", () => {
     expect(env(["N={{.Service.Name}}-{{.Task.Slot}}"])).to.include({ N: "web-1" });
   });

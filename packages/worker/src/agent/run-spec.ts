@@ -9,6 +9,7 @@
  * first layer, and its image's HOST and PORT win over Skein's.
  */
 
+import { findProjectSnapshot } from "@skein/common/bundle/project-snapshot";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { parsePinnedImage } from "@skein/common/image/reference";
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
@@ -63,7 +64,6 @@ function buildExpanded(
 ): Result<RunSpec, string> {
   const { spec } = assignment;
   const { process } = spec;
-  const bundle = parseBundleReference(process.image) ?? parsePinnedImage(process.image);
   const image = buildRunImage(assignment, defaults);
   const argv = [...process.command, ...process.args];
   const error = checkImage(process.image, defaults) ?? checkCommand(argv, image);
@@ -107,15 +107,18 @@ function buildExpanded(
     ...optional("sysctls", process.sysctls),
     ...(spec.log?.name === "none" ? { dropOutput: true as const } : {}),
     ...optional("files", files.value),
+    ...optional("dotenv", planDotenv(assignment, address.value)),
     ...buildFileSystemSpec(assignment, given),
     ...optional("networks", assignment.networks ?? (hasOwnNetwork(defaults) ? [] : undefined)),
     ...optional("mayUseReserve", assignment.mayUseReserve),
     ...optional("image", own?.value.image),
-    ...optional(
-      "bundle",
-      bundle?.digest === undefined ? undefined : { ...bundle, digest: bundle.digest },
-    ),
+    ...optional("bundle", findPinnedBundle(process.image)),
   });
+}
+
+function findPinnedBundle(image: string): RunSpec["bundle"] {
+  const bundle = parseBundleReference(image) ?? parsePinnedImage(image);
+  return bundle?.digest === undefined ? undefined : { ...bundle, digest: bundle.digest };
 }
 
 /** Expands the templates in the task's mounts. */
@@ -327,6 +330,22 @@ function formatPortMap({ ports }: Assignment): string {
     .join(",");
 }
 
+/** A `.env` wins over the node's defaults, and loses to Skein's variables and the user's. */
+function planDotenv(assignment: Assignment, hostAddress: string | undefined): RunSpec["dotenv"] {
+  const { process } = assignment.spec;
+  if (readLabel(process.labels, "skein.dotenv") !== "true" || !hasOwnFiles(process))
+    return undefined;
+
+  const own = skeinVariables(assignment, hostAddress).map(([name]) => name);
+  return { fixed: [...own, ...process.env.map((line) => line.replace(/=.*/s, ""))] };
+}
+
+/** Whether a plain process runs from a bundle or a project snapshot, not the user's directory. */
+function hasOwnFiles({ image, directory }: ProcessSpec): boolean {
+  const snapshot = runsOnHost(image) ? findProjectSnapshot(directory) : undefined;
+  return (snapshot ?? parseBundleReference(image)) !== undefined;
+}
+
 /** Node splits NODE_OPTIONS at spaces unless quoted; backslash escapes inside the quotes. */
 function withPreload(existing: string | undefined, preload: string): string {
   const ours = `--require "${preload.replace(/["\\]/g, "\\$&")}"`;
@@ -351,11 +370,9 @@ function buildFileSystemSpec(
   { spec, networks }: Assignment,
   { dns, plane, users, bundles }: TaskDefaults,
 ): FileSystemSpec {
-  const { mounts, readOnly, hosts, dns: names, image, labels } = spec.process;
+  const { mounts, readOnly, hosts, dns: names, labels } = spec.process;
   const isWritable =
-    !readOnly &&
-    readLabel(labels, "skein.writable") === "true" &&
-    parseBundleReference(image) !== undefined;
+    !readOnly && readLabel(labels, "skein.writable") === "true" && hasOwnFiles(spec.process);
   // A task in its own network namespace may be unable to reach any other name server.
   const isNamed = networks !== undefined || (plane ?? "loopback") !== "loopback";
   const nameServer = isNamed ? toNameServer(dns) : undefined;

@@ -70,8 +70,10 @@ export interface RunSpec {
   readonly bundle?: { readonly name: string; readonly digest: string };
   /** Its image and bundles may use the disk's reserve. */
   readonly mayUseReserve?: true;
-  /** The task starts in a copy of the bundle instead (bundle-copy.ts). */
+  /** The task starts in a copy of its bundle or project snapshot instead (bundle-copy.ts). */
   readonly isWritable?: true;
+  /** The task gets the variables of the `.env` in `directory`, except for the `fixed` ones. */
+  readonly dotenv?: { readonly fixed: readonly string[] };
   /** The bundle is an image, and the task runs in a container. */
   readonly image?: RunImageSpec;
   /** The image's health check. Known once the task is prepared. */

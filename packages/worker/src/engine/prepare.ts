@@ -10,7 +10,13 @@ import {
   FILE_MODE_READ,
 } from "@skein/common/system/fs/file-access";
 import { grantBundleAccess, isBundleOpen } from "./bundle-access.ts";
-import { createBundleCopy } from "./bundle-copy.ts";
+import {
+  createBundleCopy,
+  findBundleCopy,
+  findBundleCopyRoot,
+  findSharedFiles,
+} from "./bundle-copy.ts";
+import { loadDotenv } from "./dotenv.ts";
 import type { RunImageSpec, RunSpec, TaskMount } from "./engine.ts";
 import type { Cgroups } from "./limits/cgroup.ts";
 import { containsPath } from "./mounts/mount-plan.ts";
@@ -71,34 +77,42 @@ export async function prepareTask(
 ): Promise<Result<PreparedTask, string | Rejection>> {
   const unsupported = deps.cgroups.checkSpec(spec) ?? deps.namespaces.checkSpec(spec);
   if (unsupported !== undefined) return fail(unsupported);
-  const { image } = spec;
-  if (image !== undefined) {
-    const { mounts = [] } = spec;
-    const absent = (await findMissingBundlePath(mounts)) ?? (await findMissingBindSource(mounts));
-    if (absent !== undefined) return fail(absent);
-    return (
-      deps.prepareContainer?.(deps, { ...spec, image }) ?? fail("this engine cannot run images")
-    );
-  }
+
+  const { image, mounts = [] } = spec;
+  if (image === undefined) return prepareProcess(deps, spec);
+
+  const absent = (await findMissingBundlePath(mounts)) ?? (await findMissingBindSource(mounts));
+  if (absent !== undefined) return fail(absent);
+  return deps.prepareContainer?.(deps, { ...spec, image }) ?? fail("this engine cannot run images");
+}
+
+async function prepareProcess(
+  deps: PrepareTaskDeps,
+  spec: RunSpec,
+): Promise<Result<PreparedTask, string | Rejection>> {
   const missing = spec.mounts === undefined ? await findMissingProgramOrDir(spec) : undefined;
   if (missing !== undefined) return fail(missing);
   const searchSpec = withAccessiblePathFirst(spec);
   const onHost = needsMountNamespace(deps, spec) ? undefined : await resolveProgram(searchSpec);
   if (onHost?.ok === false) return onHost;
+
   const user = spec.user === undefined ? undefined : await resolveHostUser(spec.user);
   if (user?.ok === false) return user;
   const rights = await buildSetprivCommand(spec, user?.value);
   if (!rights.ok) return rights;
   const credentials = { user: user?.value, rights: rights.value };
+
   const targets = (spec.mounts ?? []).map(({ target }) => target);
   const covered = onHost === undefined ? [...deps.hidden(), ...targets] : [];
-  if (spec.bundle && spec.directory && user) {
-    await admitToBundle(deps, spec.directory, user.value);
-    covered.push(spec.directory);
+  const shared = findSharedFiles(spec);
+  if (shared !== undefined && user) {
+    await admitToBundle(deps, shared, user.value);
+    covered.push(shared);
   }
   const check = { spec, ...credentials, program: onHost?.value.program, covered };
   const denied = await checkTaskAccess(check);
   if (denied !== undefined) return fail(denied);
+
   const taskDirectory = await createTaskDirectory(deps, spec);
   const owner = user?.value ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (spec.home !== undefined) await deps.files.createHome(spec.taskId, spec.home, owner);
@@ -106,8 +120,12 @@ export async function prepareTask(
   if (!input.ok) return input;
   const written = await deps.secrets.write(spec, owner);
   if (!written.ok) return written;
+
   const { files: _written, ...rest } = spec;
-  const finalSpec = { ...rest, ...input.value, env: { ...spec.env, ...written.value?.env } };
+  const dotenv = await loadDotenv(spec);
+  if (spec.dotenv !== undefined) await deps.files.writeDotenv(spec.taskId, dotenv);
+  const env = { ...spec.env, ...dotenv, ...written.value?.env };
+  const finalSpec = { ...rest, ...input.value, env };
   const prepared = { kind: "prepared", spec: finalSpec, ...credentials } as const;
   const finish = (task: PreparedTask): Result<PreparedTask, string> =>
     ok(spec.terminal === true ? wrapInTerminal(task) : task);
@@ -120,13 +138,24 @@ export async function prepareTask(
     return found.ok ? finish({ ...prepared, program: found.value, namespaces: undefined }) : found;
   }
 
-  const mounts: TaskMount[] = [...(written.value?.mounts ?? [])];
-  // The copy's packages are links into the bundle.
-  if (copy) mounts.unshift({ kind: "bind", source: directory, target: directory, readOnly: true });
+  const mounts = [...keepOwnFiles(spec, taskDirectory), ...(written.value?.mounts ?? [])];
   const created = await createNamespaces(deps, startSpec, mounts, owner);
   if (!created.ok) return created;
   const program = { program: created.value.program, directory: copy ?? directory };
   return finish({ ...prepared, program, namespaces: created.value });
+}
+
+/** The working directory stays visible anyway. It may link into these, which may be hidden. */
+function keepOwnFiles(spec: RunSpec, taskDirectory: string): readonly TaskMount[] {
+  const shared = findSharedFiles(spec);
+  const copy = spec.isWritable && findBundleCopyRoot(taskDirectory);
+  const start = copy ? findBundleCopy(taskDirectory) : spec.directory;
+
+  const mounts: TaskMount[] = [];
+  if (shared !== undefined && shared !== start)
+    mounts.push({ kind: "bind", source: shared, target: shared, readOnly: true });
+  if (copy && copy !== start) mounts.push({ kind: "bind", source: copy, target: copy });
+  return mounts;
 }
 
 async function admitToBundle(

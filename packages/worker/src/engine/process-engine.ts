@@ -295,7 +295,8 @@ export class ProcessEngine implements TaskEngine {
       running?.kind === "running" ? running.record : {};
     const enters = container || isLimited || this.#access.hasBeenPaused(taskId);
     const cgroups = enters ? this.#deps.cgroups.listGroups(taskId) : [];
-    return { oomScoreAdj, cgroups, env: container ? {} : this.#deps.secrets.findEnv(taskId) };
+    const secrets = container ? {} : this.#deps.secrets.findEnv(taskId);
+    return { oomScoreAdj, cgroups, env: { ...this.#deps.files.readDotenv(taskId), ...secrets } };
   }
 
   /** The absolute path of the directory with the task's output and record. */

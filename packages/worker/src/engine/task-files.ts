@@ -13,9 +13,11 @@
 import {
   closeSync,
   constants,
+  existsSync,
   fchownSync,
   promises as fs,
   openSync,
+  readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -26,11 +28,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type TaskId, taskId } from "@skein/common/ids";
 import { tryParseJson } from "@skein/common/json";
 import { healthCheckSchema } from "@skein/common/model/service";
-import { count, type Decoded, decodeWith, shortText, strings } from "@skein/common/schema";
+import {
+  count,
+  type Decoded,
+  decodeJson,
+  decodeWith,
+  shortText,
+  strings,
+} from "@skein/common/schema";
 import { discardTree, removeTree } from "@skein/common/system/fs/remove-tree";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import * as v from "valibot";
-import { findBundleCopy } from "./bundle-copy.ts";
+import { findBundleCopyRoot } from "./bundle-copy.ts";
 import type { RunSpec } from "./engine.ts";
 import { isShortageError } from "./node-failure.ts";
 
@@ -182,11 +191,23 @@ export class TaskFiles {
     return (await readText(join(this.directory(task), "paused"))) === String(pid);
   }
 
+  /** Keeps what the task got from its `.env`, for execs and health checks. */
+  async writeDotenv(task: TaskId, variables: Readonly<Record<string, string>>): Promise<void> {
+    const path = join(this.directory(task), "dotenv.json");
+    await fs.writeFile(path, JSON.stringify(variables), { mode: 0o600 });
+  }
+
+  readDotenv(task: TaskId): Readonly<Record<string, string>> {
+    const path = join(this.directory(task), "dotenv.json");
+    const text = existsSync(path) ? readFileSync(path, "utf8") : "{}";
+    return decodeJson(v.record(v.string(), v.string()), text) ?? {};
+  }
+
   /** With `keepsMounts`, its anonymous volumes stay. */
   async remove(task: TaskId, keepsMounts = false): Promise<void> {
     const home = await fs.readlink(join(this.directory(task), "home")).catch(() => undefined);
     if (home !== undefined) await discardTree(home);
-    const copy = findBundleCopy(this.directory(task));
+    const copy = findBundleCopyRoot(this.directory(task));
     if (copy !== undefined) await discardTree(copy);
 
     const directory = this.directory(task);

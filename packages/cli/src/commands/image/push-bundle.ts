@@ -23,6 +23,8 @@ export interface BundlePushOptions {
   readonly directory: string;
   /** What to pack of the directory. By default, all that is not ignored. */
   readonly entries?: readonly BundleEntry[];
+  /** The user's directory, of which `directory` is a built copy. Warnings name it. */
+  readonly original?: string | undefined;
   readonly quiet?: boolean;
   /** If false, the bundle is removed with the last service that uses it. */
   readonly isPersistent?: boolean;
@@ -50,7 +52,9 @@ export async function pushBundle(
   }
   const progress = createProgressLine(process.stderr, !quiet);
   try {
-    const entries = options.entries ?? listBundleFiles(directory, printNotice);
+    const warn = (text: string): void =>
+      printNotice(text.replaceAll(directory, () => options.original ?? directory));
+    const entries = options.entries ?? listBundleFiles(directory, warn);
     progress.update(`Packing ${root}`);
     const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, entries);
     const { digest, bytes } = await digestArchive(pack());

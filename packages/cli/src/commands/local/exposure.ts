@@ -29,5 +29,5 @@ export async function printExposure(
   if (hosts === "") print("On this machine they stay on loopback.");
   printText("\nTo add a worker, run on its machine:\n");
   await printJoinLine(api, "worker", flags);
-  print("To run there, a service needs a bundle or an image: use skein run . or --bundle.");
+  print("To run there, a service needs a bundle or an image: use --bundle or --build.");
 }

@@ -11,8 +11,8 @@ export function describeOtherSource(
   current: ApiServiceSpec,
   next: ApiServiceSpec,
 ): string | undefined {
-  const source = findSource(current);
-  if (source === findSource(next)) return undefined;
+  const source = findSourceDirectory(current);
+  if (source === findSourceDirectory(next)) return undefined;
   const origin = source === undefined ? "may come from another directory" : `comes from ${source}`;
   return (
     `Warning: --watch replaces ${current.Name}, which ${origin}. ` +
@@ -20,7 +20,8 @@ export function describeOtherSource(
   );
 }
 
-function findSource({ Labels, TaskTemplate }: ApiServiceSpec): string | undefined {
+/** A real path, if it exists. */
+export function findSourceDirectory({ Labels, TaskTemplate }: ApiServiceSpec): string | undefined {
   const path = Labels?.[SOURCE_DIRECTORY_LABEL] ?? TaskTemplate?.ContainerSpec?.Dir;
   return path !== undefined && existsSync(path) ? realpathSync(path) : path;
 }

@@ -1,10 +1,13 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { ApiService } from "@skein/common/api/objects";
+import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { fieldAt } from "../../api/json-path.ts";
 import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "../../stack/project-paths/limits.ts";
+import type { TargetCluster } from "./project-launch.ts";
+import { readServiceSource } from "./project-source.ts";
+import { SOURCE_DIRECTORY_LABEL } from "./rerun.ts";
 import { buildRedeploySpec } from "./run.ts";
 import { parseRunLine } from "./run-line.ts";
 import { namesProject, planProjectRun, type RunFlags } from "./run-project.ts";
@@ -36,8 +39,9 @@ describe("skein run DIRECTORY", () => {
     readonly name?: string;
     readonly options?: readonly string[];
     readonly command?: readonly string[];
-    readonly flags?: RunFlags & { readonly publish?: unknown };
+    readonly flags?: RunFlags & { readonly publish?: unknown; readonly env?: unknown };
     readonly isLocal?: boolean;
+    readonly cluster?: Partial<TargetCluster>;
   }
   let root = "";
   beforeEach(() => {
@@ -69,8 +73,12 @@ describe("skein run DIRECTORY", () => {
     }
     const line = parseRunLine(["run", ...options, ...command], command, true);
     try {
-      const { notice, fallback } = planProjectRun(directory, line, flags, isLocal);
-      return (notice + fallback).replaceAll(directory, "DIR");
+      const cluster = { isLocal, hasSnapshots: isLocal, ...given.cluster };
+      const { build, describe, fallback } = planProjectRun(directory, line, flags, cluster);
+      const workdir = join("SNAPSHOT", build?.member ?? "");
+      const { notice } = describe(build && (build.isBundle ? { bundle: "SNAPSHOT" } : { workdir }));
+      const built = build?.command ? `Building: ${build.command.join(" ")}\n` : "";
+      return (built + notice + fallback).replaceAll(directory, "DIR");
     } catch (error) {
       return String(error).replaceAll(directory, "DIR");
     }
@@ -125,7 +133,8 @@ describe("skein run DIRECTORY", () => {
     expect(plan(EXPRESS))
       .to.include(built)
       .and.match(/--bundle DIR -- node server\.js$/);
-    expect(plan({ ...SERVER, "package.json": { scripts: { build: "tsc" } } })).to.include(built);
+    const unbuilt = { scripts: { build: "tsc" }, devDependencies: { typescript: "5" } };
+    expect(plan({ ...SERVER, "package.json": unbuilt })).to.include(`${built}Its packages are not`);
     expect(plan({ ...EXPRESS, ".env": "A=1" })).to.include("The image leaves out .env");
     expect(plan({ ...EXPRESS, Procfile: "web: node a" })).to.include("DIR -- sh -c 'node a'\n");
   });
@@ -158,6 +167,15 @@ describe("skein run DIRECTORY", () => {
       expect(plan({ "index.html": "", ...files })).to.include("Cannot run");
   });
 
+  it("does not serve a server's source, unless it is ignored", () => {
+    for (const source of ["admin/login.php", "main.go", "go.mod"]) {
+      const site = { "index.html": "", [source]: "" };
+      expect(plan(site)).to.include(`Cannot run DIR: ${source} is a server's source`);
+      expect(plan({ ...site, ".skeinignore": source })).to.include("server.cjs");
+    }
+    expect(plan({ "index.html": "", "examples/a.py": "" })).to.include("server.cjs");
+  });
+
   it("builds and serves a Vite project, or says how to", () => {
     const vite = {
       "package.json": { scripts: { dev: "vite", build: "vite build" } },
@@ -165,11 +183,81 @@ describe("skein run DIRECTORY", () => {
     };
     const installed = { ...vite, "node_modules/.bin/vite": "" };
     expect(planInFull(installed)).to.match(
-      /=true --bundle .*vite build && exec vite preview --strictPort/,
+      /^Building: npm run build\n.*=true --bundle SNAPSHOT .*PATH; exec vite preview --strictPort/,
+    );
+    expect(plan(installed, { cluster: { hasSnapshots: false } })).to.match(
+      /^Running: .* --bundle DIR .*vite build && exec vite preview/,
     );
     for (const printed of [plan(vite), plan(installed, { isLocal: false })])
       expect(printed).to.match(/\nRun: cd DIR && npm install && npx vite build && .* \.\/dist$/);
-    expect(plan({ ...SERVER, ...installed })).to.include("--build DIR");
+    expect(plan({ ...SERVER, ...installed })).to.include("SNAPSHOT -- node server.js");
+  });
+
+  const NEST = {
+    "package.json": {
+      scripts: { build: "nest build", start: "nest start" },
+      devDependencies: { "@nestjs/cli": "12" },
+    },
+    "node_modules/@nestjs/cli/index.js": "",
+    "node_modules/.bin/nest": "",
+  };
+
+  it("builds once with the installed packages, and shows nothing of .env", () => {
+    expect(plan({ ...NEST, ".env": "A=private" }, { flags: { publish: [] } })).to.equal(
+      `Building: npm run build\n${RUN} --workdir SNAPSHOT -- npm start`,
+    );
+  });
+
+  for (const [title, given, expected] of [
+    ["on a remote cluster", { isLocal: false }, /--build DIR/],
+    ["for a container's option", { flags: { user: "1" } }, /--build DIR.*because of --user/s],
+    ["for an image", { cluster: { existing: "image" } }, /--build DIR.*stays an image/s],
+    ["for a bundle", { cluster: { existing: "bundle" } }, /--bundle SNAPSHOT.*stays a bundle/s],
+    ["on an older cluster", { cluster: { hasSnapshots: false } }, /--build DIR.*skein down/s],
+  ] as const) {
+    it(`runs from no snapshot ${title}`, () => {
+      expect(plan(NEST, given)).to.match(expected);
+    });
+  }
+
+  it("keeps a snapshot, and the bundle of this directory only", () => {
+    expect(plan(INSTALLED, { cluster: { existing: "snapshot" } })).to.include("--workdir SNAPSHOT");
+
+    const spec = {
+      Labels: { [SOURCE_DIRECTORY_LABEL]: "/no/shop" },
+      TaskTemplate: { ContainerSpec: { Image: `bundle:a@sha256:${"0".repeat(64)}` } },
+    } as ApiServiceSpec;
+    expect(readServiceSource(spec, "/no/shop")).to.equal("bundle");
+    expect(readServiceSource(spec, "/no/other")).to.equal(undefined);
+  });
+
+  it("takes the whole workspace for a member, and no other directory above", () => {
+    fs.mkdirSync(join(root, "node_modules/express"), { recursive: true });
+    expect(plan(EXPRESS)).to.include("--build DIR");
+
+    for (const [name, text] of [
+      ["package.json", '{"workspaces":["sh*"]}'],
+      ["pnpm-workspace.yaml", "packages: ['*', '!other']"],
+    ] as const) {
+      fs.writeFileSync(join(root, name), text);
+      expect(plan(EXPRESS)).to.include("--workdir SNAPSHOT/shop -- node server.js");
+      expect(plan(EXPRESS, { name: "other" })).to.include("--build DIR");
+    }
+  });
+
+  it("uses a virtual environment, unless the user has sent the packages along", () => {
+    const django = { Procfile: "web: gunicorn a", ".venv/pyvenv.cfg": "" };
+    expect(plan(django)).to.match(/-e VIRTUAL_ENV=.*BYTECODE=1 .*--workdir SNAPSHOT -- sh/);
+    const flags = { env: ["PYTHONPATH=vendor"] };
+    expect(plan(django, { flags })).to.include("--bundle DIR");
+  });
+
+  it("gives a Procfile's process its .env, on a local cluster only", () => {
+    const files = { Procfile: "web: ./a", ".env": "A=private" };
+    expect(plan(files)).to.include("skein.dotenv=true").and.not.include("private");
+    expect(plan(files, { isLocal: false })).not.to.include("dotenv");
+    expect(plan({ ...SERVER, ".env": "" })).not.to.include("dotenv");
+    expect(plan({ ...files, ".skeinignore": ".env" })).to.match(/\nThe app does not get \.env/);
   });
 
   it("keeps the user's name, port and command", () => {

@@ -37,7 +37,6 @@ import { addSecretConfigFlags, resolveSecretConfigFlags } from "./flags/secret-c
 import { addSpecFlags, applyCreateFlags } from "./flags/spec-flags.ts";
 import { printLogs } from "./logs.ts";
 import { carryPortOver } from "./observed-port.ts";
-import type { TentativePort } from "./port-search.ts";
 import { describeDroppedVariables, describeOtherSource, SOURCE_DIRECTORY_LABEL } from "./rerun.ts";
 import {
   checkQuotedCommand,
@@ -47,7 +46,7 @@ import {
   type RunLine,
   suggestRunUpdate,
 } from "./run-line.ts";
-import { namesProject, type RunFlags, runProject } from "./run-project.ts";
+import { type DerivedFlags, namesProject, type RunFlags, runProject } from "./run-project.ts";
 import { formatSelfCommand } from "./self-command.ts";
 import { addShellPath, keepEnvironmentLocal } from "./shell-path.ts";
 import { createServiceSpec, ensureObjectAt, type SpecJson } from "./spec.ts";
@@ -61,10 +60,10 @@ interface Started extends WrittenService {
 
 export function addRunCommand(program: SkeinCommand): void {
   let argv: readonly string[] = process.argv.slice(2);
-  let tentativePort: TentativePort | undefined;
-  const rerun = async (words: readonly string[], port?: TentativePort): Promise<void> => {
+  let derived: DerivedFlags = {};
+  const rerun = async (words: readonly string[], found: DerivedFlags = {}): Promise<void> => {
     argv = words;
-    tentativePort = port;
+    derived = found;
     await program.parseAsync(words, { from: "user" });
   };
   const command = program
@@ -112,9 +111,9 @@ export function addRunCommand(program: SkeinCommand): void {
         });
       }
       const line = parseRunLine(argv, args, process.stderr.isTTY !== true);
-      return namesProject(line, flags)
-        ? runProject(command, line, rerun)
-        : run(line, { ...flags, tentativePort });
+      if (derived.project === undefined && namesProject(line, flags))
+        return runProject(command, line, rerun);
+      return run(line, { ...flags, ...derived });
     });
 }
 
@@ -130,14 +129,15 @@ async function run(line: RunLine, flags: RunFlags): Promise<void> {
   if (flags.watch !== true) return finish(await startAndWarn(line, flags));
   const name = flags.name ?? deriveNameFromDirectory(directory);
   const again = { ...flags, name };
+  const watched = flags.project?.watched ?? { directory, ignored: flags.watchIgnore ?? [] };
   const first = async (): Promise<void> => {
     const started = await startAndWarn(line, again);
     void runAndPrintError(() => printLogs(name, { ...flags, follow: true, tail: 0 }));
     await runAndPrintError(() => finish(started));
-    printNotice(`Watching ${directory}. Press Ctrl-C to stop; ${name} keeps running.`);
+    printNotice(`Watching ${watched.directory}. Press Ctrl-C to stop; ${name} keeps running.`);
   };
-  await watchDirectory({ directory, ignored: flags.watchIgnore ?? [] }, first, async () =>
-    finish(await start(line, again)),
+  await watchDirectory(watched, first, async () =>
+    finish(await start(line, { ...again, ...(await flags.project?.rebuild()) })),
   );
 }
 
@@ -166,7 +166,8 @@ async function start(line: RunLine, flags: RunFlags): Promise<Started> {
   const what = flags.build ? `build ${name}` : `run ${line.command[0]} in a bundle`;
   const api = await connectApi(flags, what);
   if (flags.build === undefined) {
-    const { image } = await pushBundle(api, { ...flags, name, directory }, what);
+    const original = flags.project?.directory;
+    const { image } = await pushBundle(api, { ...flags, name, directory, original }, what);
     return createOrUpdate(image, line, flags);
   }
   const build = {
@@ -184,7 +185,7 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const spec = createServiceSpec(image, line.command, flags.name ?? "");
   applyCreateFlags(spec, flags);
   const isLocal = findLocalCluster(flags) !== undefined;
-  const source = flags.build ?? flags.bundle;
+  const source = flags.project?.directory ?? flags.build ?? flags.bundle;
   // A deployment to servers must give the same spec from any checkout.
   if (source !== undefined && (isLocal || flags.watch))
     ensureObjectAt(spec, "Labels")[SOURCE_DIRECTORY_LABEL] ??= resolve(source);
@@ -244,7 +245,7 @@ async function updateExisting(
   const plan = await callRoute(api, "POST /skein/v1/plan", what, { query, body: edit(current) });
   const changes = plan.changes.filter((change) => !change.path.endsWith("ForceUpdate"));
   const tasks = plan.replaced;
-  const from = flags.build ?? flags.bundle ?? flags.workdir ?? ".";
+  const from = flags.project?.directory ?? flags.build ?? flags.bundle ?? flags.workdir ?? ".";
   const code = tasks === 0 ? "" : `, ${plural(tasks, "task")} replaced, with the code in ${from}`;
   printNotice(`${name} exists: ${plural(changes.length, "setting")} changed${code}`);
   printSpecChanges(changes, printNotice);

@@ -15,6 +15,8 @@ export interface WatchedDirectory {
   readonly directory: string;
   /** Patterns as in a .gitignore, in addition to the directory's .skeinignore. */
   readonly ignored: readonly string[];
+  /** The state of the files that `first` deploys, if they were read before it. */
+  readonly stamp?: string | undefined;
 }
 
 /**
@@ -26,12 +28,12 @@ export async function watchDirectory(
   first: () => Promise<void>,
   act: () => Promise<void>,
 ): Promise<never> {
-  let done = readStamp(watched);
+  let done = watched.stamp ?? readWatchStamp(watched);
   let seen = done;
   await first();
   for (;;) {
     await sleep(WATCH_POLL_MS);
-    const now = readStamp(watched);
+    const now = readWatchStamp(watched);
     // An editor or a build writes several files, so wait until the changes stop.
     const isQuiet = now === seen;
     seen = now ?? seen;
@@ -51,7 +53,7 @@ export async function runAndPrintError(act: () => Promise<void>): Promise<void> 
 }
 
 /** Returns undefined if files vanish during the listing. */
-function readStamp({ directory, ignored }: WatchedDirectory): string | undefined {
+export function readWatchStamp({ directory, ignored }: WatchedDirectory): string | undefined {
   const { paths } = listPaths(directory, { isBundle: true }, [...UNWATCHED, ...ignored]);
   try {
     // A file's ctime changes with every edit. A directory may hold only ignored files.

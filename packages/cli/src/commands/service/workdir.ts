@@ -1,6 +1,7 @@
 /** Chooses the working directory and the user for a program that `skein run` starts. */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { findProjectSnapshot } from "@skein/common/bundle/project-snapshot";
 import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/file-access";
 import { findLocalCluster, type GlobalFlags, printNotice } from "../shared/target.ts";
 
@@ -18,8 +19,10 @@ export function withDefaultWorkdir<F extends Flags>(
   [program = ""]: readonly string[],
 ): F {
   const workdir = resolveLogicalPath(flags.workdir ?? ".");
-  const user =
-    flags.user ?? chooseTaskUser(flags, [workdir, locateProgram(program, workdir) ?? "/"]);
+  // The node opens a project snapshot to the task's user.
+  const paths = [workdir, locateProgram(program, workdir) ?? "/"];
+  const outside = paths.filter((path) => findProjectSnapshot(path) === undefined);
+  const user = flags.user ?? chooseTaskUser(flags, outside);
   return { ...flags, workdir, ...(user === undefined ? {} : { user }) };
 }
 

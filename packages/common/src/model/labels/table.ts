@@ -154,6 +154,7 @@ export const LABELS = {
   // Only a local cluster's nodes read it: elsewhere the same directories hold other programs.
   "skein.local-path": { on: "container" },
   "skein.writable": { on: "container", ...SWITCH, isLenient: true },
+  "skein.dotenv": { on: "container", ...SWITCH, isLenient: true },
   "skein.listen-env": { on: "container", parse: oneOf("auto", "always", "never") },
 
   "skein.generic.": { on: "node" },

@@ -265,4 +265,13 @@ describe("scheduler: machines that have joined a local cluster", () => {
     expect(unfit).to.match(/^e gets no task on pi/);
     expect(rest).to.deep.equal([]);
   });
+
+  it("names --build as the way to spread a project snapshot", () => {
+    const plain = serviceSpec("a", {});
+    const process = { ...plain.task.process, directory: "/state/skein-project-0123abcd-1-2" };
+    const specs = [plain, serviceSpec("b", { task: { ...plain.task, process } })];
+    const [first, second] = listJoinedMachineWarnings(laptop("pi").view, specs);
+    expect(first).to.match(/the files of a, so .*--bundle/);
+    expect(second).to.match(/the files of b, so .*--build before the directory$/);
+  });
 });

@@ -3,6 +3,7 @@
  * the user's files, and may lack programs. No node of a cluster of servers counts as joined.
  */
 
+import { findProjectSnapshot } from "@skein/common/bundle/project-snapshot";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { isContainerImage } from "@skein/common/image/reference";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
@@ -74,13 +75,19 @@ export function needLocalFiles(view: ClusterView, spec: ServiceSpec): MachineNee
     lack: "its files are not available",
     isMet: ({ id }) => !avoided.has(id),
     describe: () => "does not have its files, which are on the machine of skein up",
-    findCause: () => `it needs ${SPREAD_REMEDY}`,
+    findCause: () => `it needs ${chooseSpreadRemedy(spec)}`,
   };
 }
 
-const SPREAD_REMEDY =
-  "an image or --bundle, and no bind mounts. " +
-  "If the same paths exist there, add the label skein.stay-local=false";
+/** No other machine has the path of a project snapshot. */
+function chooseSpreadRemedy({ task }: ServiceSpec): string {
+  if (findProjectSnapshot(task.process.directory) !== undefined)
+    return "an image. Repeat skein run with --update, and put --build before the directory";
+  return (
+    "an image or --bundle, and no bind mounts. " +
+    "If the same paths exist there, add the label skein.stay-local=false"
+  );
+}
 
 /** The joined machines on which a global service gets no slot, because its task could not run. */
 export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): readonly Node[] {
@@ -110,7 +117,6 @@ export function listJoinedMachineWarnings(
   specs: readonly ServiceSpec[],
 ): readonly string[] {
   const staying = specs.filter((spec) => needLocalFiles(view, spec));
-  const names = staying.map(({ name }) => name).join(", ");
   const unfit = specs
     .filter((spec) => spec.mode.kind.startsWith("global") && !staying.includes(spec))
     .flatMap((spec) =>
@@ -119,8 +125,15 @@ export function listJoinedMachineWarnings(
           `${spec.name} gets no task on ${hostname}, which cannot run it. Run skein doctor there`,
       ),
     );
-  const stay =
-    `Only the machine of skein up has the files of ${names}, so the tasks stay there. ` +
-    `To spread to other machines, a service needs ${SPREAD_REMEDY}`;
-  return names === "" ? unfit : [stay, ...unfit];
+  const stay = [...new Set(staying.map(chooseSpreadRemedy))].map((remedy) => {
+    const names = staying
+      .filter((spec) => chooseSpreadRemedy(spec) === remedy)
+      .map(({ name }) => name)
+      .join(", ");
+    return (
+      `Only the machine of skein up has the files of ${names}, so the tasks stay there. ` +
+      `To spread to other machines, a service needs ${remedy}`
+    );
+  });
+  return [...stay, ...unfit];
 }

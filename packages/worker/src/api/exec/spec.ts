@@ -7,7 +7,7 @@ import { findHostTool } from "@skein/common/system/process/host-tool";
 import { hasResourceLimit } from "../../agent/check-spec.ts";
 import { buildRunSpec } from "../../agent/run-spec.ts";
 import { grantBundleAccess } from "../../engine/bundle-access.ts";
-import { findBundleCopy } from "../../engine/bundle-copy.ts";
+import { findBundleCopy, findSharedFiles } from "../../engine/bundle-copy.ts";
 import { resolveContainerCommand } from "../../engine/container/container-command.ts";
 import { findExecutableInNamespaces } from "../../engine/process/launch.ts";
 import type { LaunchSpec, NsenterCommand } from "../../engine/process/launch-spec.ts";
@@ -127,8 +127,8 @@ async function resolveLaunch(
   const user = wanted === undefined ? undefined : await resolveHostUser(wanted);
   if (user?.ok === false) return fail(user.error);
   const owner = user?.value;
-  if (owner && task.value.bundle && task.value.directory)
-    await grantBundleAccess(task.value.directory, [owner]);
+  const shared = findSharedFiles(task.value);
+  if (owner && shared !== undefined) await grantBundleAccess(shared, [owner]);
   const env: Record<string, string> = { ...buildUserEnv(owner), ...task.value.env };
   if (spec.tty) env["TERM"] ??= "xterm";
   for (const line of spec.env) {

@@ -1,0 +1,48 @@
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect } from "chai";
+import fc from "fast-check";
+import { loadDotenv, parseForemanEnv } from "./dotenv.ts";
+import type { RunSpec } from "./engine.ts";
+
+describe("the .env of a Procfile", () => {
+  it("is read as Foreman reads it", () => {
+    const text = `# A=0\r\nA="x\\ny \\"z\\""\r\nB='$A\\n'\nC=a # b\nD=\nE="open\nnot a line`;
+    expect(Object.fromEntries(parseForemanEnv(text))).to.deep.equal({
+      A: 'x\ny "z"',
+      B: "$A\\n",
+      C: "a # b",
+      D: "",
+      E: '"open',
+    });
+  });
+
+  it("returns any quoted value, and only what a process can be given", () => {
+    fc.assert(
+      fc.property(fc.string(), (value) => parseForemanEnv(`A='${value}'`).get("A") === value),
+    );
+    const part = fc.constantFrom("A", "=", "\n", "\r", "\0", '"', "'", "\\", " ", "#");
+    fc.assert(
+      fc.property(fc.array(part), (parts) => {
+        for (const [name, value] of parseForemanEnv(parts.join("")))
+          expect(`${name}=${value}`).to.match(/^A+=[^\0]*$/);
+      }),
+    );
+  });
+
+  it("leaves Skein's variables and its preload alone", async () => {
+    const directory = fs.mkdtempSync(join(tmpdir(), "skein-dotenv-"));
+    const env = { PORT: "3000", NODE_OPTIONS: "--require ours" };
+    const spec = { directory, env, dotenv: { fixed: ["PORT"] } } as unknown as RunSpec;
+    try {
+      expect(await loadDotenv(spec)).to.deep.equal({});
+
+      fs.writeFileSync(join(directory, ".env"), "A=1\nPORT=1\nNODE_OPTIONS=--theirs\n");
+      const added = { A: "1", NODE_OPTIONS: "--theirs --require ours" };
+      expect(await loadDotenv(spec)).to.deep.equal(added);
+    } finally {
+      fs.rmSync(directory, { recursive: true });
+    }
+  });
+});
