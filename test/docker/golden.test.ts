@@ -82,7 +82,7 @@ for (const cli of selectRows({ full: CLIS.slice(0, 1), long: CLIS.slice(-1) })) 
       return arg.replace("18396", String(port));
     }
 
-    /** The docker CLI returns before a rollback's `monitor` ends. Until then, a second one joins it. */
+    /** The docker CLI returns before a rollback's `monitor` ends, and a second one would join. */
     async function waitForRollback(service: string): Promise<void> {
       await until(SETTLE_MS, "no rollback runs", async () => {
         const { out } = await docker.run(["service", "inspect", service]);

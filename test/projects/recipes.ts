@@ -25,7 +25,8 @@ const json = (value: unknown): string => JSON.stringify(value, null, 2);
 
 const KOA_SERVER = `require("dotenv").config();
 const Koa = require("koa");
-new Koa().use((context) => { context.body = process.env.GREETING; }).listen(process.env.PORT || 4000);
+const app = new Koa().use((context) => { context.body = process.env.GREETING; });
+app.listen(process.env.PORT || 4000);
 `;
 
 const MEMBER_SERVER = `import express from "express";
@@ -41,7 +42,8 @@ reuse_port = True
 
 const DJANGO_SETUP = `python3 -m venv --without-pip .venv
 cp -R "$DEBIAN"/usr/lib/python3/dist-packages/* .venv/lib/python3*/site-packages
-printf '#!%s\\nfrom gunicorn.app.wsgiapp import run\\nrun()\\n' "$PWD/.venv/bin/python" >.venv/bin/gunicorn
+echo "#!$PWD/.venv/bin/python" >.venv/bin/gunicorn
+echo 'from gunicorn.app.wsgiapp import run; run()' >>.venv/bin/gunicorn
 chmod +x .venv/bin/gunicorn
 .venv/bin/python -m django startproject mysite .
 printf 'import os\\nDEBUG = os.environ["ENVIRONMENT"] == "development"\\n' >>mysite/settings.py`;
@@ -64,7 +66,8 @@ function describeCounter(handlesErrors: boolean): Recipe {
   const server = `const express = require("express");
 const redis = require("redis").createClient({ url: "redis://redis:6379" });
 ${handlesErrors ? 'redis.on("error", console.error);' : ""}
-const app = express().get("/", async (_, response) => response.send("Visits: " + await redis.incr("visits")));
+const app = express();
+app.get("/", async (_, response) => response.send("Visits: " + await redis.incr("visits")));
 redis.connect().then(() => app.listen(5000));
 `;
   return {

@@ -53,7 +53,7 @@ describe("the port of a project that runs again", () => {
     next = build(`127.0.0.1::${port}`),
   ): SpecJson {
     const Ports = Spec.EndpointSpec?.Ports?.map((each) => ({ PublishedPort: 30_007, ...each }));
-    const current = { Spec, Endpoint: { Ports } } as ApiService;
+    const current = { Spec, Endpoint: { Ports } } as unknown as ApiService;
     const opened = Ports?.[0]?.TargetPort;
     keepObservedPort(current, next, { port, isGuessed, maySetVariable: true }, opened);
     return next;
@@ -80,7 +80,7 @@ describe("the port of a project that runs again", () => {
 
   it("takes a port that the app opened later", () => {
     const next = build("127.0.0.1::3000");
-    const current = { Spec: build("PORT=3000"), Endpoint: {} } as ApiService;
+    const current = { Spec: build("PORT=3000"), Endpoint: {} } as unknown as ApiService;
     keepObservedPort(current, next, { port: 3000, isGuessed: false, maySetVariable: true }, 4000);
     expect(next).to.deep.equal(build("127.0.0.1::4000", "PORT=3000"));
   });

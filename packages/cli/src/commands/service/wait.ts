@@ -253,7 +253,7 @@ const FAILED_UPDATES: Readonly<Record<string, FailureCause["update"]>> = {
 
 const ENDED_TASKS: ReadonlySet<string> = new Set(["crash-loop", "task-ended"]);
 
-/** Whether a task's output explains the failure. `state` is that of the task, if it still exists. */
+/** Whether a task's output explains the failure. `state` is the task's, if it still exists. */
 export function hasFailureOutput(cause: string, taskId?: string, state?: string): boolean {
   // An update that names no task was stopped by something else, such as a failed migration.
   if (FAILED_UPDATES[cause] !== undefined) return taskId !== undefined;
