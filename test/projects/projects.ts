@@ -44,7 +44,7 @@ class Laptop {
       env: { PATH: path.join(":") },
     });
 
-    if (process.env["SKEIN_TEST_VERBOSE"] && script.startsWith("skein")) {
+    if (process.env["SKEIN_TEST_VERBOSE"] && /^skein (run|deploy|chaos)/.test(script)) {
       const seconds = Math.round((performance.now() - startedAt) / 1000);
       console.log(`$ ${script}\n${result.err}${result.out}exit ${result.code} after ${seconds} s`);
     }

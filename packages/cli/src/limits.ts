@@ -42,3 +42,6 @@ export const OPTIONAL_REQUEST_MS = 3000;
 
 /** The wait for a drain that makes no progress. A task may wait 10 minutes for its replacement. */
 export const DRAIN_STALL_MS = 900_000;
+/** Bytes and files of a project snapshot, without its packages. Each task copies them. */
+export const PROJECT_SNAPSHOT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
+export const PROJECT_SNAPSHOT_FILES_MAX = 100_000;

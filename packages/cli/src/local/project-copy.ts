@@ -7,11 +7,8 @@ import { dirname, join, relative, resolve } from "node:path";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
+import { PROJECT_SNAPSHOT_BYTES_MAX, PROJECT_SNAPSHOT_FILES_MAX } from "../limits.ts";
 import { PNP_FILES, relocatePnpPaths } from "./pnp-paths.ts";
-
-/** Bytes and files of a snapshot, without its packages. Each task copies them. */
-export const PROJECT_SNAPSHOT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
-export const PROJECT_SNAPSHOT_FILES_MAX = 100_000;
 
 /** Users keep these out of bundles. The app needs them, and a snapshot stays on this machine. */
 const LOCAL_FILE = /(^|\/)(node_modules(\/|$)|\.env(\.[^/]+)?$|\.npmrc$)/;
