@@ -40,7 +40,7 @@ bind = ["[::]:" + os.environ.get("PORT", "5006")]
 reuse_port = True
 `;
 
-const DJANGO_SETUP = `python3 -m venv --without-pip .venv
+const DJANGO_SETUP = `/usr/bin/python3 -m venv --without-pip .venv
 cp -R "$DEBIAN"/usr/lib/python3/dist-packages/* .venv/lib/python3*/site-packages
 echo "#!$PWD/.venv/bin/python" >.venv/bin/gunicorn
 echo 'from gunicorn.app.wsgiapp import run; run()' >>.venv/bin/gunicorn

@@ -129,11 +129,12 @@ function surveyProject(directory: string, project: Project, flags: LaunchFlags):
 }
 
 /** The shell commands that will run, as far as they show which packages are needed. */
-function listScripts({ kind, command, args, manifest }: Project): readonly string[] {
-  const { build, prestart, start } = manifest?.scripts ?? {};
+function listScripts({ kind, command, args, manifest, isPreview }: Project): readonly string[] {
+  const { build, prestart, start, preview } = manifest?.scripts ?? {};
   const line = command.slice(command[0] === "sh" ? 2 : 0).join(" ");
   const runsStart = kind !== "vite" && (args.length === 0 || /\bstart\b/.test(line));
-  return [build, line, ...(runsStart ? [prestart, start] : [])].flatMap((each) => each ?? []);
+  const started = isPreview ? [preview] : [prestart, start];
+  return [build, line, ...(runsStart ? started : [])].flatMap((each) => each ?? []);
 }
 
 function findNeededEnvironment(directory: string, project: Project): string | undefined {

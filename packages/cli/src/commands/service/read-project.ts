@@ -27,6 +27,8 @@ export interface Project {
   readonly usesProcfile: boolean;
   /** Its package.json, if the command is one of Node.js or of a package manager. */
   readonly manifest: NodeManifest | undefined;
+  /** The command is its `preview` script, which is meant for the developer's machine. */
+  readonly isPreview?: true;
   /** The file that keeps a directory with an index.html from being a static site. */
   readonly serverSource?: string;
 }
@@ -70,6 +72,7 @@ const CASES: readonly ((evidence: Evidence) => Project | undefined)[] = [
   asNamedProgram,
   asServerSource,
   asStaticSite,
+  asPreviewedBuild,
   asDevelopmentServer,
 ];
 
@@ -120,6 +123,12 @@ function asStaticSite({ guess, looksStatic }: Evidence): Project | undefined {
   if (!looksStatic) return undefined;
   const command = ["node", "-e", STATIC_SERVER_PATH];
   return { ...guess, kind: "static", command, port: PORT_DEFAULT };
+}
+
+function asPreviewedBuild({ guess, manifest, hasPythonScript }: Evidence): Project | undefined {
+  const { build, preview } = manifest.scripts;
+  if (build === undefined || preview === undefined || hasPythonScript) return undefined;
+  return { ...guess, kind: "node", command: ["npm", "run", "preview"], manifest, isPreview: true };
 }
 
 function asDevelopmentServer({ guess, manifest, hasPythonScript }: Evidence): Project | undefined {

@@ -275,6 +275,13 @@ function findObstacle(attempt: Attempt): string | undefined {
     );
   }
 
+  if (project.isPreview && launch.source === "image") {
+    return (
+      "it has no start script, and its preview script runs only on a local cluster\n" +
+      "Add a start script or a Dockerfile. On a local cluster, install its packages."
+    );
+  }
+
   if (kind !== "vite" || (isLocal && launch.isViteInstalled)) return undefined;
   const cause = isLocal ? "Vite is not installed in it" : "Vite runs only on a local cluster";
   const site = formatCommand(line, [...added, "./dist"]);

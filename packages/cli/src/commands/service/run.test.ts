@@ -176,6 +176,17 @@ describe("skein run DIRECTORY", () => {
     expect(plan({ "index.html": "", "examples/a.py": "" })).to.include("server.cjs");
   });
 
+  it("previews the build of a project without a start script, but not from an image", () => {
+    const scripts = { dev: "site dev", build: "site build", preview: "site preview" };
+    const site = { "package.json": { scripts, dependencies: { site: "1" } } };
+    const installed = { ...site, "node_modules/site/index.js": "" };
+    expect(plan(installed)).to.match(
+      /^Building: npm run build\n.* --workdir SNAPSHOT -- npm run preview$/,
+    );
+    for (const said of [plan(site), plan(installed, { isLocal: false })])
+      expect(said).to.include("Cannot run DIR: it has no start script");
+  });
+
   it("builds and serves a Vite project, or says how to", () => {
     const vite = {
       "package.json": { scripts: { dev: "vite", build: "vite build" } },
