@@ -67,12 +67,13 @@ export async function waitForLocalService(
   if (shared !== undefined) {
     const servers = listLocalServers(seen, readMachineSockets(stateDir));
     const isHarmless = isFresh && servers.length === 0 && isNetworkUndecided(seen.service.Spec);
-    if (isHarmless && checkOwnNetworks() === undefined) {
+    const obstacle = findOwnNetworkObstacle();
+    if (isHarmless && obstacle === undefined) {
       const separated = await separateReplicas(options, shared);
       if (separated.isOwn) return separated.result;
       result = separated.result;
     }
-    printNotice(describeSharedPort(name, shared, servers));
+    printNotice(describeSharedPort(name, shared, { servers, obstacle }));
   }
 
   const exposure = run && describeExposure(name, seen.tasks);
@@ -107,11 +108,16 @@ async function waitAndCureConflict(
   }
 }
 
-/** Returns advice if this machine cannot give a task its own network. */
-function checkOwnNetworks(): string | undefined {
+/** Returns why this machine cannot give a task its own network. */
+function findOwnNetworkObstacle(): string | undefined {
   const probed = chooseLocalNetworkMode("rootless", printNotice);
-  if (probed.ok) return undefined;
-  const [reason] = probed.error.split("\n");
+  return probed.ok ? undefined : probed.error.split("\n")[0];
+}
+
+/** Returns advice for a conflict that an own network cannot cure here. */
+function checkOwnNetworks(): string | undefined {
+  const reason = findOwnNetworkObstacle();
+  if (reason === undefined) return undefined;
   return `The port is taken, and tasks cannot have their own network: ${reason}\n${LISTEN_REMEDY}`;
 }
 

@@ -1,6 +1,11 @@
 import type { ApiService } from "@skein/common/api/objects";
 import { expect } from "chai";
-import { describeExposure, findSharedPort, listLocalServers } from "./shared-port.ts";
+import {
+  describeExposure,
+  describeSharedPort,
+  findSharedPort,
+  listLocalServers,
+} from "./shared-port.ts";
 import type { TaskListeners } from "./task-listeners.ts";
 
 function task(addresses: readonly string[], isInMachineNetwork = true): TaskListeners {
@@ -21,6 +26,15 @@ describe("listeners on all addresses", () => {
     expect(findSharedPort([task(["0.0.0.0"]), task(["::"])])).to.equal(3000);
     expect(findSharedPort([task(["0.0.0.0", "::"]), task(["127.65.0.5"])])).to.equal(undefined);
     expect(findSharedPort([task(["::"], false), task(["::"], false)])).to.equal(undefined);
+  });
+
+  it("are advised an own network only where tasks can have one", () => {
+    expect(describeSharedPort("web", 3000, { servers: [5432] })).to.match(
+      /--own-network web\n.* port 5432\.$/,
+    );
+    expect(describeSharedPort("web", 3000, { servers: [], obstacle: "nft is not installed" }))
+      .to.match(/nft is not installed$/)
+      .and.not.include("--own-network");
   });
 
   it("get a warning that says who can reach them", () => {

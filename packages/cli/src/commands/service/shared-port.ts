@@ -62,18 +62,31 @@ export function listLocalServers(
   return [...new Set(ports)].toSorted((a, b) => Number(used.has(b)) - Number(used.has(a)) || a - b);
 }
 
-/** `servers` are those that an own network would hide. */
-export function describeSharedPort(name: string, port: number, servers: readonly number[]): string {
+/** What speaks against an own network. */
+export interface OwnNetworkCost {
+  /** The ports that it would hide. */
+  readonly servers: readonly number[];
+  /** Why this machine cannot give one. */
+  readonly obstacle?: string | undefined;
+}
+
+export function describeSharedPort(
+  name: string,
+  port: number,
+  { servers, obstacle }: OwnNetworkCost,
+): string {
+  const warning =
+    `Warning: the replicas of ${name} share port ${port}, so one that hangs ` +
+    "holds up requests for the others";
+  if (obstacle !== undefined)
+    return `${warning}\nListen on $HOST. Tasks cannot have their own network: ${obstacle}`;
+
   const cost =
     servers.length === 0
       ? ""
       : `\nAn own network hides this machine's 127.0.0.1, where ${name} may use ` +
         `${formatPorts(servers)}.`;
-  return (
-    `Warning: the replicas of ${name} share port ${port}, so one that hangs ` +
-    "holds up requests for the others\n" +
-    `Listen on $HOST, or run: skein service update --own-network ${name}${cost}`
-  );
+  return `${warning}\nListen on $HOST, or run: skein service update --own-network ${name}${cost}`;
 }
 
 /** Returns undefined if no task listens on all of the machine's addresses. */
