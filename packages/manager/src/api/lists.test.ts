@@ -150,6 +150,26 @@ describe("counts of a global job", () => {
     const counts = countServiceTasks(small.view, small.service("each"));
     expect(counts).to.deep.equal({ running: 0, desired: 2, completed: 1 });
   });
+
+  it("counts the tasks that a rollback keeps as up to date, or docker would wait for ever", () => {
+    const small = new SmallCluster();
+    small.join("w1");
+    small.create("web", { replicas: 3 });
+    small.converge();
+    const kept = ids(small.tasks("web"));
+    const listUpToDate = (): readonly string[] => {
+      const listed = listTasks(small.view, new Map([["_up-to-date", ["true"]]]));
+      return listed.ok ? ids(listed.value) : [listed.error.message];
+    };
+
+    small.change("web", { task: { forceUpdate: 1 } });
+    expect(listUpToDate()).to.deep.equal([]);
+
+    const { id, version, spec } = small.service("web");
+    small.apply({ kind: "update-service", serviceId: id, version, spec, rollback: true });
+    small.converge();
+    expect(listUpToDate()).to.have.members(kept);
+  });
 });
 
 describe("resolve", () => {

@@ -1,6 +1,6 @@
 /**
  * GET /tasks: filters id, name, service, node, label, desired-state, runtime and `_up-to-date`. The
- * last matches tasks made from the service's current spec; the CLI uses it to watch an update.
+ * last matches the tasks that an update does not replace; the CLI waits until all of them run.
  */
 
 import type { Checked } from "@skein/common/api/api-error";
@@ -14,6 +14,7 @@ import {
 import { type Task, taskName } from "@skein/common/model/task";
 import { isActiveState } from "@skein/common/model/task-state";
 import { ok } from "@skein/common/result";
+import { createSpecTest } from "../leader/orchestrator/rollout-spec.ts";
 import type { ClusterView } from "../store/view.ts";
 import { desiredStateToEngine } from "./engine/task.ts";
 import { resolveNode, resolveService } from "./resolve.ts";
@@ -78,7 +79,7 @@ function matches(view: ClusterView, task: Task, query: Query): boolean {
   const service = view.services.get(task.serviceId);
   const name = `${taskName(task)}.${task.id}`;
   const nodeId = task.nodeId ?? task.pinnedTo;
-  const current = String(service !== undefined && service.taskIndex === task.taskIndex);
+  const isUpToDate = (): boolean => service !== undefined && createSpecTest(view, service)(task);
   return (
     (wanted.service === undefined || wanted.service.has(task.serviceId)) &&
     (wanted.node === undefined || (nodeId !== undefined && wanted.node.has(nodeId))) &&
@@ -86,7 +87,7 @@ function matches(view: ClusterView, task: Task, query: Query): boolean {
     matchesFilter(filters, "name", (prefix) => name.startsWith(prefix)) &&
     matchesFilter(filters, "desired-state", (state) => state === desiredStateToEngine(task)) &&
     matchesFilter(filters, "runtime", (runtime) => runtime === "container") &&
-    matchesFilter(filters, "_up-to-date", (value) => value === current) &&
+    matchesFilter(filters, "_up-to-date", (value) => value === String(isUpToDate())) &&
     matchesLabels(filters, "label", service?.spec.labels ?? {})
   );
 }

@@ -106,7 +106,7 @@ function listDesiredSlots(view: ClusterView, service: Service): DesiredSlots {
 }
 
 /** A rollback keeps a serving task of an older version that equals the current one. */
-function createSpecTest(view: ClusterView, service: Service): (task: Task) => boolean {
+export function createSpecTest(view: ClusterView, service: Service): (task: Task) => boolean {
   // Comparing specs is slow, and the tasks of one version have the same.
   const isEqual = new Map<number, boolean>();
   return (task) => {
