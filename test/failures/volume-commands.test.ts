@@ -105,7 +105,7 @@ describe("a running service whose volume has a standby", function commands() {
     await cluster().skein("volume", "snapshot", "data");
     expect((await findSet()).standby.id).to.equal(id);
 
-    await update("--rollback");
+    await update("--label-rm", "skein.snapshot.schedule");
     const { code, err } = await runPrinted((await attempt("ls")).err, /skein volume (discard .*)/);
     expect(code, err).to.equal(0);
     expect((await attempt("ls")).out).not.to.contain("standby");
