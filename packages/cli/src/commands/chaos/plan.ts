@@ -51,7 +51,7 @@ export interface ChaosTask {
   /** A named volume, which ties the task to its node. */
   readonly volume?: string | undefined;
   readonly isSingleton?: boolean;
-  /** It was told to stop, and has not ended yet. */
+  /** Its desired state is shutdown, and it has not ended yet. */
   readonly isStopping?: boolean;
   /** The services in its `depends_on`. */
   readonly dependsOn?: readonly string[] | undefined;

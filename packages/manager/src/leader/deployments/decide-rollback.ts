@@ -205,8 +205,8 @@ function decideService(facts: Facts, row: ServiceProgress): ServiceDecision {
     // A pause gives the traffic to the old tasks, so it needs some that work.
     const hasOldTasks = unproven === undefined && listOldTasks(state.view, row).length > 0;
     const finishes = !(needsFailed && hasOldTasks);
-    const told = finishes ? reason : `${reason}; its update is paused, and its old tasks serve`;
-    return { kind: "keep", reason: told, finishes, ...(keepsHeld && { keepsHeld }) };
+    const message = finishes ? reason : `${reason}; its update is paused, and its old tasks serve`;
+    return { kind: "keep", reason: message, finishes, ...(keepsHeld && { keepsHeld }) };
   }
 
   return obstacle ? { kind: "blocked", ...obstacle } : { kind: "go-back" };
