@@ -2,7 +2,7 @@
  * `skein-manager --state-dir DIR`: reads `DIR/node.json` and `DIR/identity/`, builds a manager from
  * the real adapters, and serves. Readiness is logged and reported to the launcher, if any.
  */
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
@@ -15,7 +15,7 @@ import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { RelayServer } from "@skein/common/relay/relay-server";
 import { decodeWith } from "@skein/common/schema";
 import { parseApiPortFlag, saveApiPort } from "@skein/common/system/config/api-port";
-import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { addKnownManagers, readNodeConfigFile } from "@skein/common/system/config/node-file";
 import {
   explainRemoval,
   isMarkedRemoved,
@@ -105,6 +105,20 @@ interface Adapters {
   readonly random: ReturnType<typeof systemRandom>;
 }
 
+const USAGE = `Usage: skein-manager --state-dir DIR [--force-new-cluster]
+
+The manager process of a node. skein up or the node's worker process starts it.
+To start a cluster, run skein up, or skein install and skein swarm init on a server.
+
+  --state-dir DIR      The directory of a node that is a manager
+  --api-port PORT      Also serve the API on this TCP port from now on, or 0 for none
+  --force-new-cluster  Continue as the only manager, after the majority was lost
+`;
+
+if (process.argv.includes("--help") || process.argv.includes("-h")) {
+  process.stdout.write(USAGE);
+  process.exit(0);
+}
 const stateDir = readOption("--state-dir");
 let log: JsonLog | undefined;
 main().catch((error: unknown) => stop(errorMessage(error)));
@@ -118,8 +132,9 @@ async function main(): Promise<void> {
   useBallast(stateDir);
   const lock = lockDirectory(directory);
   if (!lock.ok) throw new ManagerStartError(lock.error.message);
-  // A worker writes the mark and then ends the lock's holder, so this check follows the lock.
+  // A worker writes the mark or its role and then ends the lock's holder, so these follow the lock.
   if (isMarkedRemoved(stateDir)) stop(`Cannot start manager: ${explainRemoval(adapters.config)}`);
+  if (readConfig(stateDir).role !== "manager") stop("Cannot start manager: this node is a worker");
   const opened = openRecording(stateDir, "manager", adapters.log);
   recording = opened && {
     ...opened,
@@ -235,6 +250,10 @@ function readMemberKnowledge(): MemberKnowledge | undefined {
 }
 
 function createAdapters(directory: string): Adapters {
+  if (!existsSync(join(directory, "node.json"))) {
+    const remedy = "Run skein up, or skein install on a server. They start the manager.";
+    throw new ManagerStartError(`Cannot start manager: ${directory} has no node.json\n${remedy}`);
+  }
   const apiPort = parseApiPortFlag(process.argv);
   if (!apiPort.ok) throw new ManagerStartError(`Cannot start manager: ${apiPort.error}`);
   if (apiPort.value !== undefined) saveApiPort(directory, apiPort.value);
@@ -349,7 +368,12 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
 /** A removed node keeps its log and stays stopped. Any other starts again as a new Raft member. */
 function leave({ config, random, log: logger }: Adapters, expulsion: RefusalCause): void {
   if (expulsion === "removed") markRemoved(stateDir, logger);
-  else replaceRaftMember(stateDir, config, random);
+  else {
+    // Only the log may know the manager that has expelled this one.
+    addKnownManagers(stateDir, running ? listManagerAddresses(running.status()) : []);
+    replaceRaftMember(stateDir, config, random);
+    if (config.local && process.connected) process.send?.({ kind: "rejoin" });
+  }
   logger.write("warn", "stopping", { reason: EXPULSION_MESSAGES[expulsion] });
   process.exit(expulsion === "disk-lost" ? 1 : 0);
 }
@@ -431,6 +455,6 @@ function stop(reason: string): never {
 function readOption(name: string): string {
   const value = process.argv[process.argv.indexOf(name) + 1];
   if (process.argv.includes(name) && value !== undefined) return value;
-  process.stderr.write(`Cannot start manager: ${name} is missing\n`);
+  process.stderr.write(`Cannot start manager: ${name} is missing\n\n${USAGE}`);
   process.exit(2);
 }

@@ -221,7 +221,10 @@ export class DashboardModel {
     const noticed = hasLed ? Math.min(began, until) : began;
     const wasLeader = hasLed || this.tracker.cluster.leader === node.id;
     const at = Math.min(noticed, faultAt);
-    this.#recovery.recordLoss({ id: node.id, how, at, wasLeader });
+    const slots = [...this.tracker.rows("tasks").values()]
+      .filter((task) => task.node === node.id || task.from === node.id)
+      .map(({ key }) => key);
+    this.#recovery.recordLoss({ id: node.id, how, at, wasLeader, slots });
     for (const [from, event] of this.#roles) this.#recovery.recordRole(from, event);
     this.#addEvent(at, describeNodeLoss(node, how));
   }

@@ -14,6 +14,8 @@ export interface LostNode {
   readonly at: number;
   /** The lost node was the leader. */
   readonly wasLeader: boolean;
+  /** The slots that it had. Tasks that it gets after a restart are no part of the recovery. */
+  readonly slots: readonly string[];
 }
 
 type Steps = ReadonlyMap<string, NodeLoss["steps"][number]>;
@@ -24,6 +26,7 @@ export class RecoveryTimeline {
   #steps: Steps = new Map();
   /** Task slots that have moved from the lost nodes to other nodes. */
   #moved = new Set<string>();
+  #slots: ReadonlySet<string> = new Set();
 
   get loss(): NodeLoss | null {
     if (this.#loss === undefined) return null;
@@ -31,16 +34,18 @@ export class RecoveryTimeline {
     return { ...this.#loss, steps, moved: this.#moved.size };
   }
 
-  recordLoss({ id, how, at, wasLeader }: LostNode): void {
+  recordLoss({ id, how, at, wasLeader, slots }: LostNode): void {
     const open = this.#loss;
     if (open !== undefined && at - open.at < LOSS_MERGE_WINDOW_MS) {
       const nodes = [...new Set([...open.nodes, id])];
       this.#loss = { ...open, nodes, leaderLost: open.leaderLost || wasLeader };
+      this.#slots = new Set([...this.#slots, ...slots]);
       return;
     }
     this.#loss = { at, how, nodes: [id], leaderLost: wasLeader };
     this.#steps = new Map();
     this.#moved = new Set();
+    this.#slots = new Set(slots);
   }
 
   /** Records a consequence of the loss. A later step with the same key replaces it. */
@@ -67,7 +72,8 @@ export class RecoveryTimeline {
     if (loss === undefined || state !== "running" || from === undefined || node === undefined) {
       return;
     }
-    if (!loss.nodes.includes(from) || this.#moved.has(key) || !this.#isInWindow(since)) return;
+    const wasLost = loss.nodes.includes(from) && this.#slots.has(key);
+    if (!wasLost || this.#moved.has(key) || !this.#isInWindow(since)) return;
     this.#moved.add(key);
     // Reports can arrive out of order. The task that started last counts.
     const movedMs = Math.max(loss.movedMs ?? 0, since - loss.at);

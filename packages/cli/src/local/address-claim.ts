@@ -21,6 +21,7 @@ import {
   NODE_PORT_CHOICES,
   type PortPlan,
 } from "./layout.ts";
+import type { NodeFailure } from "./nodes-ready.ts";
 
 const GUARD_PORT = 7077;
 const INDEXES_APART = 7;
@@ -30,6 +31,8 @@ const UNUSED_ADDRESS = "127.0.127.253";
 export interface AddressClaim {
   readonly index: number;
   readonly ports: PortPlan;
+  /** The nodes that cannot start, because another program has one of their ports. */
+  readonly blocked?: readonly NodeFailure[];
   /** Frees the index. */
   release(): void;
 }
@@ -118,20 +121,15 @@ export async function reclaimAddresses(
     guard.close();
     return fail(describeLoopbackError(endpoint, "it does not respond"));
   }
-  const wanted = nodes.flatMap((node) =>
-    listNodePorts(node).map((port) => ({ host: node.address, port, node: node.name })),
-  );
-  const taken = await firstTaken(wanted);
-  if (taken === undefined) {
-    return ok({ index, ports, release: () => guard.close() });
+
+  const blocked: NodeFailure[] = [];
+  for (const node of nodes) {
+    const taken = await checkEndpointsFree(
+      listNodePorts(node).map((at) => `${node.address}:${at}`),
+    );
+    if (taken) blocked.push({ node: node.name, reason: `${taken}\nStop that process.` });
   }
-  guard.close();
-  const { host, port, node } = taken;
-  const [holder] = await findPortListeners(host, port);
-  return fail(
-    `${node} needs ${host}:${port}, which is in use by ${formatSocketOwner(holder)}\n` +
-      "Stop that process.",
-  );
+  return ok({ index, ports, blocked, release: () => guard.close() });
 }
 
 /** Takes "host:port" of this machine. Says which is in use, and by whom. */

@@ -11,7 +11,7 @@ import { findPortListeners, formatSocketOwner } from "@skein/common/system/proce
 import { CLUSTER_READY_TIMEOUT_MS } from "../limits.ts";
 import { checkEndpointsFree } from "./address-claim.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import { readNodeConfig, readNodeConfigs, writeNodeConfig } from "./create.ts";
+import { readAnyNodeConfig, readNodeConfigs, writeNodeConfig } from "./create.ts";
 import type { Launcher } from "./launcher.ts";
 import { getNodeEndpoint, getPortPlan, listNodePorts, NODE_PORT_CHOICES } from "./layout.ts";
 import type { MachineAddress } from "./machine-addresses.ts";
@@ -41,9 +41,15 @@ export function resolveAdvertiseAddress(
 }
 
 /** Returns undefined if the cluster is on loopback only. */
-export function readPortMap(stateDir: string, { nodes }: ClusterFile): PortMap | undefined {
-  const config = readNodeConfig(stateDir, nodes[0]?.name ?? "");
-  return config.ok ? config.value.portMap : undefined;
+export function readPortMap(stateDir: string, file: ClusterFile): PortMap | undefined {
+  return readAnyNodeConfig(stateDir, file)?.portMap;
+}
+
+/** The last port of these nodes at the advertised address. A removed node may have left a gap. */
+export function findLastMappedPort(map: PortMap, { nodes }: Pick<ClusterFile, "nodes">): number {
+  const mapped = nodes.map(({ address, port }) => toMappedAddress(map, `${address}:${port}`));
+  const last = Math.max(map.firstPort, ...mapped.map((each) => Number(each?.split(":")[1] ?? 0)));
+  return last - ((last - map.firstPort) % MAPPED_PORTS_PER_NODE) + MAPPED_PORTS_PER_NODE - 1;
 }
 
 /** `wanted` comes from `resolveAdvertiseAddress`. Returns the failure. */
@@ -55,9 +61,7 @@ export async function advertiseCluster(
   const chosen = await choosePortMap(stateDir, launcher.file, wanted);
   if (!chosen.ok) return chosen.error;
   const portMap = chosen.value;
-  const configs = readNodeConfigs(stateDir, launcher.file);
-  if (!configs.ok) return configs.error;
-  for (const { portMap: _old, ...config } of configs.value) {
+  for (const { portMap: _old, ...config } of readNodeConfigs(stateDir, launcher.file)) {
     writeNodeConfig(stateDir, { ...config, ...(portMap && { portMap }) });
   }
   launcher.broadcast({ kind: "port-map", ...(portMap && { portMap }) });
@@ -71,7 +75,6 @@ export async function checkAdvertisedPorts(
   timeoutMs: number,
 ): Promise<string | undefined> {
   const configs = readNodeConfigs(stateDir, file);
-  if (!configs.ok) return configs.error;
   const pids = file.nodes.flatMap((node) => Object.values(node.pids)).filter(isRunning);
   const findOwner = async (address: string) => {
     const [host = "", port] = address.split(":");
@@ -83,7 +86,7 @@ export async function checkAdvertisedPorts(
   };
 
   const findFailure = async (): Promise<string | undefined> => {
-    for (const config of configs.value) {
+    for (const config of configs) {
       for (const own of listNodePorts(config).map((port) => `${config.address}:${port}`)) {
         const mapped = toMappedAddress(config.portMap, own);
         if (mapped === undefined) continue;
@@ -112,19 +115,20 @@ async function choosePortMap(
     const remedy = "Start another one with --cluster NAME and without --plane.";
     return fail(`other machines cannot join a local cluster on the ${plane} plane\n${remedy}`);
   }
-  const first = readNodeConfig(stateDir, nodes[0]?.name ?? "");
-  if (!first.ok) return first;
-  const current = first.value.portMap;
+  const first = readAnyNodeConfig(stateDir, { nodes });
+  if (first === undefined) return fail("no node has its files");
+  const current = first.portMap;
   const [address = "", port = current?.firstPort] = wanted.split(":");
   if (current?.address === address && current.firstPort === Number(port)) return ok(current);
-  const firstNode = getNodeEndpoint(index, getPortPlan(first.value), 0);
+  const firstNode = getNodeEndpoint(index, getPortPlan(first), 0);
   const usual = NODE_PORT_CHOICES.map(({ managerPort }) => managerPort);
   let problem: string | undefined;
   for (const firstPort of port === undefined ? usual : [Number(port)]) {
-    const length = nodes.length * MAPPED_PORTS_PER_NODE;
+    const map = { address, firstPort, firstNode };
+    const length = findLastMappedPort(map, { nodes }) - firstPort + 1;
     const range = Array.from({ length }, (_, at) => `${address}:${firstPort + at}`);
     problem = await checkEndpointsFree(range);
-    if (problem === undefined) return ok({ address, firstPort, firstNode });
+    if (problem === undefined) return ok(map);
   }
   return fail(`${problem}\nChoose another first port with --advertise-addr ${address}:PORT.`);
 }

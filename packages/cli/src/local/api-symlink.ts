@@ -41,6 +41,8 @@ export class ApiSocketSymlink {
   async #poll(): Promise<void> {
     if (this.#isPolling) return;
     this.#isPolling = true;
+    // A worker starts its manager after a promotion, and the launcher hears nothing of it.
+    this.update();
     const target = this.#target();
     const others = this.#managers().filter((socket) => socket !== target);
     if (others.length > 0 && !(await isLeader(target))) {

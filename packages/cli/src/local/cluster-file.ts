@@ -8,6 +8,7 @@ import { planeSchema } from "@skein/common/model/cluster";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, text } from "@skein/common/schema";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import * as v from "valibot";
 import { compareNames } from "../output/order.ts";
@@ -81,11 +82,19 @@ export function findManagerPid(stateDir: string, name: string): number | undefin
   return findLockHolder(join(getNodeDirectory(stateDir, name), "manager"));
 }
 
-/** Adds the pids of managers that promoted workers have started since the file was written. */
+/** A demoted manager becomes a worker at once. Its missing manager process is then no fault. */
+export function withDemotion(stateDir: string, node: LocalClusterNode): LocalClusterNode {
+  if (node.role === "worker" || node.pids.manager !== undefined) return node;
+  const role = readNodeConfigFile(getNodeDirectory(stateDir, node.name))?.role ?? node.role;
+  return { ...node, role };
+}
+
+/** Adds the changes of role since the file was written. A promoted worker only gets a pid. */
 function withManagers(stateDir: string, file: ClusterFile): ClusterFile {
   const nodes = file.nodes.map((node) => {
     const manager = findManagerPid(stateDir, node.name);
-    return manager === undefined ? node : { ...node, pids: { ...node.pids, manager } };
+    if (manager === undefined) return withDemotion(stateDir, node);
+    return { ...node, pids: { ...node.pids, manager } };
   });
   return { ...file, nodes };
 }

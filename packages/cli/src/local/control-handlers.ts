@@ -26,7 +26,7 @@ export interface LauncherContext {
   readonly launcher: Launcher;
   readonly stateDir: string;
   stop(reason: string): Promise<void>;
-  /** Resolves to undefined when the cluster is ready, or to the reason for a failure. */
+  /** Resolves when the start has ended: to the reason if the cluster is stopped again. */
   readonly readiness: Promise<string | undefined>;
 }
 
@@ -115,8 +115,8 @@ async function start(launcher: Launcher, node: LocalClusterNode): Promise<Launch
   const { name } = node;
   const started = launcher.startNode(node);
   if (started.length === 0) return success(`${name} is already running`);
-  const failed = await launcher.ready([node], CLUSTER_READY_TIMEOUT_MS);
-  if (failed !== undefined) return failure(failed);
+  const [failed] = await launcher.ready([node], CLUSTER_READY_TIMEOUT_MS);
+  if (failed !== undefined) return failure(failed.reason);
   await waitUntilRegistered(launcher.file, node.id);
   return success(`started ${name} (${started.join(", ")})`);
 }

@@ -22,12 +22,14 @@ const changeSchema = v.object({
   workers: v.optional(count),
   advertise: v.optional(text),
   listen: v.optional(text),
+  /** Forget the lost nodes that the cluster has removed. */
+  dropsRemoved: v.optional(v.boolean()),
 });
 export type ClusterChange = Decoded<typeof changeSchema>;
 
 const requestSchema = v.variant("do", [
   v.object({ do: v.literal("change"), ...changeSchema.entries }),
-  /** The reply comes when the cluster is ready, or has failed to start. */
+  /** The reply comes when the start has ended. It is a failure if the cluster was stopped again. */
   v.object({ do: v.literal("wait") }),
   /** Lists the problems on this machine, one per line. */
   v.object({ do: v.literal("problems") }),

@@ -6,6 +6,7 @@ import type { PlaneName } from "@skein/common/model/cluster";
 import { type NodeConfig, nodeConfigSchema } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
+import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { generateStoreKey } from "@skein/common/system/crypto/store-key";
 import { writeStoreKey } from "@skein/common/system/crypto/store-key-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
@@ -73,33 +74,38 @@ export function writeNodeConfig(stateDir: string, config: NodeConfig): void {
   replaceFile(nodeConfigPath(stateDir, config.name), `${JSON.stringify(config, null, 2)}\n`);
 }
 
+/** Leaves out the nodes that are lost (lost-nodes.ts). */
 export function readNodeConfigs(
   stateDir: string,
-  { nodes }: ClusterFile,
-): Result<readonly NodeConfig[], string> {
-  const configs: NodeConfig[] = [];
+  { nodes }: Pick<ClusterFile, "nodes">,
+): readonly NodeConfig[] {
+  return nodes.flatMap(({ name }) => readNodeConfigFile(getNodeDirectory(stateDir, name)) ?? []);
+}
+
+/** For the settings that all nodes share. Undefined if every node is lost. */
+export function readAnyNodeConfig(
+  stateDir: string,
+  { nodes }: Pick<ClusterFile, "nodes">,
+): NodeConfig | undefined {
   for (const { name } of nodes) {
     const config = readNodeConfig(stateDir, name);
-    if (!config.ok) return config;
-    configs.push(config.value);
+    if (config.ok) return config.value;
   }
-  return ok(configs);
+  return undefined;
 }
 
 export function readNodeConfig(stateDir: string, node: string): Result<NodeConfig, string> {
   const path = nodeConfigPath(stateDir, node);
-  const remedy = "Restore it, or start a new cluster with skein up --cluster NAME.";
   let content: string;
   try {
     content = readFileSync(path, "utf8");
   } catch (error) {
-    return fail(`${path} cannot be read (${formatSystemError(error)})\n${remedy}`);
+    return fail(`${path} cannot be read (${formatSystemError(error)})`);
   }
   try {
     const decoded = decodeWith(nodeConfigSchema, JSON.parse(content));
-    if (decoded.ok) return ok(decoded.value);
-    return fail(`${path} is damaged (${decoded.error.reason})\n${remedy}`);
+    return decoded.ok ? ok(decoded.value) : fail(`${path} is damaged (${decoded.error.reason})`);
   } catch {
-    return fail(`${path} is damaged (it is not JSON)\n${remedy}`);
+    return fail(`${path} is damaged (it is not JSON)`);
   }
 }

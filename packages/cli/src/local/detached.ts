@@ -6,6 +6,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { count, type Decoded, decodeWith, flag, text } from "@skein/common/schema";
 import * as v from "valibot";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
+import { type Shortfall, shortfallSchema } from "./nodes-ready.ts";
 import { makePrivateDirectory } from "./paths.ts";
 import { checkUnrelatedFiles, describeStateDirectoryError } from "./state-directory.ts";
 
@@ -15,7 +16,7 @@ const LAUNCHER_VARIABLE = "SKEIN_LAUNCHER";
 const messageSchema = v.variant("kind", [
   v.object({ kind: v.literal("progress"), ready: count, all: count }),
   v.object({ kind: v.literal("remark"), line: text }),
-  v.object({ kind: v.literal("ready"), attached: flag }),
+  v.object({ kind: v.literal("ready"), attached: flag, shortfall: shortfallSchema }),
   v.object({ kind: v.literal("failed"), reason: text }),
 ]);
 export type LauncherMessage = Decoded<typeof messageSchema>;
@@ -39,9 +40,10 @@ export interface DetachedClusterOptions {
 export interface DetachedCluster {
   readonly file: ClusterFile;
   readonly attached: boolean;
+  readonly shortfall: Shortfall;
 }
 
-/** Resolves when the cluster is ready. Ctrl-C before that stops whatever was started. */
+/** Resolves when the start has ended. Ctrl-C before that stops whatever was started. */
 export async function startDetachedCluster(
   options: DetachedClusterOptions,
 ): Promise<Result<DetachedCluster, string>> {
@@ -85,11 +87,11 @@ export async function startDetachedCluster(
 
 function withFile(
   stateDir: string,
-  ready: Pick<DetachedCluster, "attached">,
+  ready: Omit<DetachedCluster, "file">,
 ): Result<DetachedCluster, string> {
   const file = readClusterFile(stateDir);
-  const { attached } = ready;
+  const { attached, shortfall } = ready;
   return file.ok
-    ? ok({ file: file.value, attached })
+    ? ok({ file: file.value, attached, shortfall })
     : fail(`the launcher reported ready, but ${file.error.message}`);
 }

@@ -1,4 +1,7 @@
-/** Adds nodes to a running local cluster. Each gets its certificate with a join token. */
+/**
+ * Adds nodes to a running local cluster. Each gets its certificate with a join token, and so a new
+ * identity, even if it takes the name of a lost node.
+ */
 
 import { join } from "node:path";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -14,21 +17,39 @@ import { tryCallRoute } from "../api/typed-call.ts";
 import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX, READY_POLL_MS } from "../limits.ts";
 import { checkEndpointsFree } from "./address-claim.ts";
 import { buildClusterFile, type ClusterFile, toSocketPath } from "./cluster-file.ts";
-import { readNodeConfig, writeNodeConfig } from "./create.ts";
+import { readAnyNodeConfig, writeNodeConfig } from "./create.ts";
 import type { Launcher } from "./launcher.ts";
 import {
-  getNodeEndpoint,
+  findFreeEndpoint,
   getPortPlan,
   listNodePorts,
   type NewNode,
   planNewNodes,
 } from "./layout.ts";
+import { listLostNodes } from "./lost-nodes.ts";
 import { hasMachineAddress } from "./machine-addresses.ts";
-import { getReadyTimeoutMs, waitForNodesReady } from "./nodes-ready.ts";
+import { killNode } from "./nodes.ts";
+import { formatShortfall, getReadyTimeoutMs, waitForNodesReady } from "./nodes-ready.ts";
 import { getNodeDirectory, getNodeSocketPath, makePrivateDirectory } from "./paths.ts";
 import { checkDiskSpace } from "./requirements.ts";
 import { reserveManagers } from "./reserve-managers.ts";
-import { resolveSocketDirectory } from "./state-directory.ts";
+import { listNodeDirectories, resolveSocketDirectory } from "./state-directory.ts";
+
+/** Takes the lost nodes that the cluster has removed out of `cluster.json`. Returns notices. */
+export async function dropRemovedNodes(
+  launcher: Launcher,
+  stateDir: string,
+): Promise<readonly string[]> {
+  const lost = listLostNodes(stateDir, launcher.file);
+  if (lost.length === 0) return [];
+  const rows = await tryCallRoute(new ApiClient([toSocketPath(launcher.file.api)]), "GET /nodes");
+  if (!rows.ok) return [];
+
+  const removed = lost.filter(({ id }) => !rows.value.some(({ ID }) => ID === id));
+  for (const node of removed) await killNode({ stateDir, node });
+  launcher.removeNodes(removed);
+  return removed.map(({ name }) => `Dropped ${name}, which was lost and has been removed.`);
+}
 
 /** Returns notices for the user. */
 export async function growCluster(
@@ -37,7 +58,7 @@ export async function growCluster(
   size: Parameters<typeof planNewNodes>[1],
 ): Promise<Result<readonly string[], string>> {
   const before = launcher.file.nodes.length;
-  const planned = planNewNodes(launcher.file.nodes, size);
+  const planned = planNewNodes(launcher.file.nodes, size, listNodeDirectories(stateDir));
   if (planned.length === 0) return ok([]);
   if (before + planned.length > LOCAL_NODES_MAX) {
     return fail(`a local cluster has at most ${LOCAL_NODES_MAX} managers and workers together`);
@@ -52,9 +73,11 @@ export async function growCluster(
     launcher.addNodes(buildClusterFile(stateDir, sockets, [config.value]).nodes);
   }
   const added = launcher.file.nodes.slice(before);
-  const failed =
-    (await launcher.ready(added, getReadyTimeoutMs(added.length))) ??
-    (await waitForNodesReady({ file: { ...launcher.file, nodes: added } }, { isResumed: false }));
+  const failures = await launcher.ready(added, getReadyTimeoutMs(added.length));
+  const cluster = { stateDir, file: { ...launcher.file, nodes: added } };
+  const shortfall =
+    failures.length > 0 ? { failures } : await waitForNodesReady(cluster, { isResumed: false });
+  const failed = formatShortfall(shortfall);
   if (failed !== undefined) return fail(failed);
   const warnings = await reserveManagers(launcher.file, added);
   return ok([`Added ${added.map(({ name }) => name).join(", ")}.`, ...warnings]);
@@ -65,10 +88,10 @@ async function createNode(
   file: ClusterFile,
   node: NewNode,
 ): Promise<Result<NodeConfig, string>> {
-  const first = readNodeConfig(stateDir, file.nodes[0]?.name ?? "");
-  if (!first.ok) return first;
-  const { raftId: _raftId, bootstrap: _bootstrap, ...shared } = first.value;
-  const endpoint = getNodeEndpoint(file.index, getPortPlan(shared), file.nodes.length);
+  const first = readAnyNodeConfig(stateDir, file);
+  if (first === undefined) return fail("no node has its files");
+  const { raftId: _raftId, bootstrap: _bootstrap, ...shared } = first;
+  const endpoint = findFreeEndpoint(file.index, getPortPlan(shared), file.nodes);
   const own = listNodePorts({ ...node, ...endpoint }).map((port) => `${endpoint.address}:${port}`);
   const portMap = hasMachineAddress(shared.portMap?.address ?? "") ? shared.portMap : undefined;
   const mapped = own.flatMap((address) => toMappedAddress(portMap, address) ?? []);

@@ -1,8 +1,8 @@
 /**
  * The launcher of a local cluster starts the node processes, binds 127.0.0.1 for them, keeps
  * `cluster.json` and the cluster's API socket current, and serves the commands that act on nodes.
- * It restarts nothing without `--restart-after`, so that an experiment shows its effects. The
- * cluster keeps running if the launcher dies.
+ * It restarts no failed process without `--restart-after`, so that an experiment shows its effects.
+ * The cluster keeps running if the launcher dies.
  */
 
 import type { ChildProcess } from "node:child_process";
@@ -16,6 +16,7 @@ import {
   findManagerPid,
   type LocalClusterNode,
   toSocketPath,
+  withDemotion,
   writeClusterFile,
 } from "./cluster-file.ts";
 import { readNodeConfig } from "./create.ts";
@@ -28,6 +29,7 @@ import {
   sendToNode,
 } from "./node-process.ts";
 import { getPartitionAddress, isRunning, type NodeNetworkPartition } from "./node-state.ts";
+import type { NodeFailure } from "./nodes-ready.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
@@ -52,6 +54,8 @@ interface NodeProcess {
   isDraining?: boolean;
   /** It has not yet confirmed the last partition or delay. */
   isApplying?: boolean;
+  /** It is a manager that ends in order to join as a new Raft member. */
+  isRejoining?: boolean;
 }
 
 export interface LauncherOptions {
@@ -92,7 +96,9 @@ export class Launcher {
   }
 
   get file(): ClusterFile {
-    const nodes = this.#options.file.nodes.map((node) => ({ ...node, pids: this.#pids(node) }));
+    const nodes = this.#options.file.nodes.map((node) =>
+      withDemotion(this.#options.stateDir, { ...node, pids: this.#pids(node) }),
+    );
     const file = { ...this.#options.file, nodes };
     return this.#stopping ? file : { ...file, launcher: this.#self };
   }
@@ -114,16 +120,20 @@ export class Launcher {
     return [...ports, ...describeSlowNodes(this.#slowNodes)];
   }
 
-  startAll(): void {
-    for (const node of this.#options.file.nodes) this.startNode(node);
-  }
-
   /** Adds nodes whose files exist, and starts them. */
   addNodes(nodes: readonly LocalClusterNode[]): void {
     const { file } = this.#options;
     this.#options = { ...this.#options, file: { ...file, nodes: [...file.nodes, ...nodes] } };
     if (this.#stopping) this.save();
     else for (const node of nodes) this.startNode(node);
+  }
+
+  /** Forgets nodes whose processes have ended. */
+  removeNodes(removed: readonly LocalClusterNode[]): void {
+    const { file } = this.#options;
+    const nodes = file.nodes.filter(({ id }) => !removed.some((node) => node.id === id));
+    this.#options = { ...this.#options, file: { ...file, nodes } };
+    this.save();
   }
 
   /** Serves the published ports at this address too, instead of the previous one. */
@@ -157,27 +167,31 @@ export class Launcher {
     return missing;
   }
 
-  /** Resolves to undefined when all processes of these nodes are ready, or else to the failure. */
-  async ready(nodes: readonly LocalClusterNode[], timeoutMs: number): Promise<string | undefined> {
+  /** Waits until each process of these nodes is ready or has failed. Returns the failures. */
+  async ready(
+    nodes: readonly LocalClusterNode[],
+    timeoutMs: number,
+  ): Promise<readonly NodeFailure[]> {
     const deadline = performance.now() + timeoutMs;
-    const { stateDir } = this.#options;
     for (;;) {
       // A manager that learns of its removal meanwhile is no longer listed.
-      const keys = nodes.flatMap((node) =>
-        listNodeProcessKinds(stateDir, node).map((kind) => `${node.name}/${kind}`),
+      const all = nodes.flatMap((node) =>
+        listNodeProcessKinds(this.#options.stateDir, node).map((kind) => ({
+          node,
+          kind,
+          entry: this.#running.get(`${node.name}/${kind}`),
+        })),
       );
-      if (this.#stopping) return "the cluster was stopped during startup";
-      const all = keys.map((key) => this.#running.get(key));
-      const failed = all.find((entry) => entry?.error !== undefined);
-      if (failed !== undefined) return this.#reportStartFailure(failed);
-      const gone = keys.find((_, at) => all[at] === undefined);
-      if (gone !== undefined) return `${gone.replace("/", " (")}) exited during startup`;
-      const pending = all.filter((entry) => entry?.ready === false);
-      this.#options.progress(keys.length - pending.length, keys.length);
-      if (pending.length === 0) return undefined;
-      if (performance.now() > deadline) {
-        const names = pending.map((entry) => `${entry?.node.name} (${entry?.kind})`).join(", ");
-        return `not ready after ${timeoutMs / 1000} s: ${names}; see ${pending[0]?.node.log}`;
+      const pending = all.filter(({ entry }) => entry?.ready === false && !entry.error);
+      this.#options.progress(all.length - pending.length, all.length);
+
+      if (pending.length === 0 || this.#stopping || performance.now() > deadline) {
+        return all
+          .filter(({ entry }) => !entry?.ready || entry.error)
+          .map(({ node, kind, entry }) => {
+            const cause = this.#takeStartFailure(entry, timeoutMs);
+            return { node: node.name, reason: `${kind}: ${cause}; see ${node.log}` };
+          });
       }
       await this.#waitForChange(deadline - performance.now());
     }
@@ -333,6 +347,8 @@ export class Launcher {
       if (running.kind === "manager") this.#apiLink.update();
     } else if (message.kind === "failed") {
       running.error = message.error;
+    } else if (message.kind === "rejoin") {
+      running.isRejoining = true;
     } else if (message.kind === "published") {
       const ports = new Map<number, string | undefined>(message.loopbackPorts);
       for (const port of message.ports) ports.set(port, undefined);
@@ -352,14 +368,25 @@ export class Launcher {
     this.#handover.setServed(running.child, undefined);
     this.#balance();
     // A process that failed to start stays listed until the caller has read its error.
-    if (running.ready || this.#stopping) this.#running.delete(key);
+    if (running.ready || running.isRejoining || this.#stopping) this.#running.delete(key);
     else running.error ??= `exited during startup (${how})`;
+    if (running.isRejoining && !this.#stopping) this.#rejoin(running.node);
     this.save();
     this.#apiLink.update();
     this.#notifyWaiters();
-    if (this.#stopping || !running.ready) return;
+    if (this.#stopping || !running.ready || running.isRejoining) return;
     this.#options.warn(`${running.node.name}: its ${running.kind} process exited (${how})`);
     this.#restartLater(running.node);
+  }
+
+  /** After `force-new-cluster` elsewhere, or a demotion. The latter leaves nothing to start. */
+  #rejoin(node: LocalClusterNode): void {
+    if (!listNodeProcessKinds(this.#options.stateDir, node).includes("manager")) return;
+    try {
+      this.#start(node, "manager");
+    } catch (error) {
+      this.#options.warn(`${node.name}: cannot be restarted: ${formatSystemError(error)}`);
+    }
   }
 
   #restartLater(node: LocalClusterNode): void {
@@ -377,13 +404,15 @@ export class Launcher {
     }, restartAfterMs).unref();
   }
 
-  #reportStartFailure(failed: NodeProcess): string {
-    const key = `${failed.node.name}/${failed.kind}`;
+  #takeStartFailure(failed: NodeProcess | undefined, timeoutMs: number): string {
+    if (this.#stopping) return "the cluster was stopped during startup";
+    if (failed === undefined) return "exited during startup";
+    if (failed.error === undefined) return `not ready after ${timeoutMs / 1000} s`;
+
     if (failed.child.exitCode !== null || failed.child.signalCode !== null) {
-      this.#running.delete(key);
+      this.#running.delete(`${failed.node.name}/${failed.kind}`);
     }
-    const reason = (failed.error ?? "").replace(/^Cannot start (manager|worker): /, "");
-    return `${failed.node.name} (${failed.kind}): ${reason}; see ${failed.node.log}`;
+    return failed.error.replace(/^Cannot start (manager|worker): /, "");
   }
 
   #sendPartition({ node, child }: NodeProcess): void {

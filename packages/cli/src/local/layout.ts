@@ -69,22 +69,39 @@ export function getPortPlan(node: NodeConfig): PortPlan {
 
 export type NewNode = Pick<NodeConfig, "name" | "role" | "availability">;
 
-/** The nodes that a cluster lacks to have this size. A promoted node keeps its name. */
+/**
+ * The nodes that a cluster lacks to have this size. They get the first free names. A promoted node
+ * keeps its name, and the names of `directories` are taken too.
+ */
 export function planNewNodes(
   nodes: readonly Pick<NodeConfig, "name" | "role">[],
   size: { readonly managers?: number | undefined; readonly workers?: number | undefined },
+  directories: readonly string[] = [],
 ): readonly NewNode[] {
   const hasWorkers = (size.workers ?? 0) > 0 || nodes.some(({ role }) => role === "worker");
+  const taken = new Set([...nodes.map(({ name }) => name), ...directories]);
   return (["manager", "worker"] as const).flatMap((role) => {
-    const length = (size[`${role}s`] ?? 0) - nodes.filter((node) => node.role === role).length;
-    const named = nodes.filter(({ name }) => name.startsWith(`${role}-`));
-    const last = Math.max(0, ...named.map(({ name }) => Number(name.slice(role.length + 1))));
+    const count = (size[`${role}s`] ?? 0) - nodes.filter((node) => node.role === role).length;
     const availability = role === "manager" && hasWorkers ? "drain" : "active";
-    return Array.from(
-      { length },
-      (_, at): NewNode => ({ name: `${role}-${last + at + 1}`, role, availability }),
-    );
+    return Array.from({ length: taken.size + count }, (_, at) => `${role}-${at + 1}`)
+      .filter((name) => !taken.has(name))
+      .slice(0, Math.max(0, count))
+      .map((name): NewNode => ({ name, role, availability }));
   });
+}
+
+/** The first endpoint that none of these nodes has. */
+export function findFreeEndpoint(
+  index: number,
+  ports: PortPlan,
+  nodes: readonly { readonly address: string; readonly port: number }[],
+): NodeEndpoint {
+  for (let at = 0; ; at += 1) {
+    const endpoint = getNodeEndpoint(index, ports, at);
+    const own = [endpoint.managerPort, endpoint.controlPort];
+    if (!nodes.some(({ address, port }) => address === endpoint.address && own.includes(port)))
+      return endpoint;
+  }
 }
 
 /** The index k of the node's cluster. */

@@ -12,12 +12,12 @@ import { getNodeDirectory } from "./paths.ts";
 /** Must match the worker's rule. Otherwise both would start a manager, or neither would. */
 export function listNodeProcessKinds(
   stateDir: string,
-  node: Pick<LocalClusterNode, "name" | "role">,
+  node: Pick<LocalClusterNode, "name">,
 ): readonly NodeProcessKind[] {
   const config = readNodeConfig(stateDir, node.name);
-  const isFounder = config.ok
-    ? config.value.role === "manager" && config.value.bootstrap !== undefined
-    : node.role === "manager";
+  if (!config.ok) return []; // The node is lost (lost-nodes.ts).
+
+  const isFounder = config.value.role === "manager" && config.value.bootstrap !== undefined;
   const isRemoved = isMarkedRemoved(getNodeDirectory(stateDir, node.name));
   return isFounder && !isRemoved ? ["manager", "worker"] : ["worker"];
 }

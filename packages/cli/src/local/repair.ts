@@ -2,6 +2,7 @@
 
 import { tryParseJson } from "@skein/common/json";
 import { hasMessageCode } from "@skein/common/model/message-codes";
+import { fail, ok, type Result } from "@skein/common/result";
 import { killProcess } from "@skein/common/system/process/kill";
 import { CLUSTER_READY_TIMEOUT_MS, LOCAL_NODES_MAX } from "../limits.ts";
 import { ADVERTISE_NONE } from "./advertise.ts";
@@ -13,8 +14,14 @@ import {
   type LauncherResponse,
 } from "./control.ts";
 import { planNewNodes } from "./layout.ts";
+import { listLostNodes } from "./lost-nodes.ts";
 import { resumeNode } from "./nodes.ts";
-import { getReadyTimeoutMs, waitForNodesReady } from "./nodes-ready.ts";
+import {
+  getReadyTimeoutMs,
+  type NodeFailure,
+  type Shortfall,
+  waitForNodesReady,
+} from "./nodes-ready.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { listLiveClusterPids, listLiveNodePids, waitForProcessExit } from "./processes.ts";
 
@@ -23,25 +30,50 @@ export interface RepairOptions extends ClusterChange {
   readonly warn: (line: string) => void;
 }
 
-/** Has the launcher bring every node back, and then apply the options. Returns the failure. */
+/** Has the launcher bring back every node that it can, and apply the options. */
 export async function repairCluster(
   options: RepairOptions,
   file: ClusterFile,
-): Promise<string | undefined> {
+): Promise<Result<Shortfall, string>> {
   const { stateDir, warn, managers, workers, advertise, listen } = options;
   // Closing must also work if a node cannot be repaired.
   if (advertise === ADVERTISE_NONE) await ask(stateDir, { do: "change", advertise });
-  const requests = await planRepairs(stateDir, file);
-  for (const response of await Promise.all(requests.map((each) => ask(stateDir, each)))) {
-    if (!response.ok) return response.message;
-    warn(response.message);
-  }
-  const notReady = await waitForNodesReady({ file }, { isResumed: true, warn });
-  if (notReady !== undefined) return `${notReady}\nRun: skein doctor`;
+
+  const failures: NodeFailure[] = [];
+  const repair = async (request: LauncherRequest): Promise<string | undefined> => {
+    const { ok, message } = await ask(stateDir, request);
+    if (ok) warn(message);
+    else if ("node" in request) failures.push({ node: request.node, reason: message });
+    else return message;
+    return undefined;
+  };
+  const errors = await Promise.all((await planRepairs(stateDir, file)).map(repair));
+
+  // A new address may be what the cluster needs to get a leader.
+  const isReachChanged = advertise !== undefined || listen !== undefined;
+  const failed =
+    errors.find((error) => error !== undefined) ??
+    (isReachChanged ? await requestChange(options, { advertise, listen }) : undefined);
+  if (failed !== undefined) return fail(failed);
+
+  const shortfall = await waitForNodesReady(
+    { stateDir, file },
+    { isResumed: true, failures, warn },
+  );
+  const dropsRemoved = listLostNodes(stateDir, file).length > 0;
   const isGrowing = planNewNodes(file.nodes, options).length > 0;
-  if (!isGrowing && advertise === undefined && listen === undefined) return undefined;
-  const change = { do: "change", managers, workers, advertise, listen } as const;
-  const { ok, message, code } = await ask(stateDir, change);
+  if (shortfall.error !== undefined || !(isGrowing || dropsRemoved)) return ok(shortfall);
+
+  const notGrown = await requestChange(options, { managers, workers, dropsRemoved });
+  return notGrown === undefined ? ok(shortfall) : fail(notGrown);
+}
+
+/** Returns the failure. */
+async function requestChange(
+  { stateDir, warn }: RepairOptions,
+  change: ClusterChange,
+): Promise<string | undefined> {
+  const { ok, message, code } = await ask(stateDir, { do: "change", ...change });
   if (hasMessageCode({ message, code }, "unknown-request")) {
     return "it was started by an older version\nRun skein down, then try again.";
   }

@@ -18,7 +18,7 @@ import {
   readClusterFile,
   toSocketPath,
 } from "./cluster-file.ts";
-import { readNodeConfig, writeNodeConfig } from "./create.ts";
+import { readAnyNodeConfig, readNodeConfig, readNodeConfigs, writeNodeConfig } from "./create.ts";
 import {
   formatSystemError,
   getDefaultStateDirectory,
@@ -29,6 +29,7 @@ import {
 import { listLiveClusterPids } from "./processes.ts";
 import { getSnapshotDirectory } from "./project-snapshots.ts";
 
+const RESTORE_NODE = "Restore it, or start a new cluster with skein up --cluster NAME.";
 const NODE_DIRECTORY = /^(manager|worker)-\d{1,3}$/;
 /** The files that a local cluster keeps beside its nodes' directories. All others are not ours. */
 const CLUSTER_FILES = new RegExp(
@@ -73,11 +74,11 @@ export function findLocalCluster(
 ): Result<ExistingCluster | undefined, string> {
   const { stateDir } = spec;
   const known = readClusterFile(stateDir);
-  if (known.ok) return resume(spec, known.value.nodes, known.value.clusterId);
+  if (known.ok) return resume(spec, known.value);
   if (known.error.code === "newer" || known.error.code === "unreadable") {
     return fail(known.error.message);
   }
-  const nodes = entries(stateDir).filter((name) => NODE_DIRECTORY.test(name));
+  const nodes = listNodeDirectories(stateDir);
   // No node has ever run, so the creation was interrupted before `cluster.json` was written.
   if (!nodes.some((name) => existsSync(join(stateDir, name, "log")))) {
     if (known.error.code === "not-found") return ok(undefined);
@@ -129,30 +130,36 @@ export function checkClusterMatches(
   return undefined;
 }
 
-function resume(
-  spec: LocalClusterSpec,
-  nodes: readonly { readonly name: string }[],
-  clusterId: string,
-): Result<ExistingCluster, string> {
+/** Lost nodes keep their entries (lost-nodes.ts). */
+function resume(spec: LocalClusterSpec, known: ClusterFile): Result<ExistingCluster, string> {
   const { stateDir, sockets, directory } = spec;
-  const configs: NodeConfig[] = [];
-  for (const { name } of nodes) {
-    const config = readNodeConfig(stateDir, name);
-    if (!config.ok) return config;
-    if (config.value.clusterId !== clusterId) {
-      return fail(
-        `${getNodeDirectory(stateDir, name)} belongs to another cluster ` +
-          `(${config.value.clusterId}, not ${clusterId})\nUse another --state-dir.`,
-      );
-    }
-    // The state directory or the socket directory may have moved since the last run.
-    const apiSocket = getNodeSocketPath(sockets, name);
-    const updated = withApiPort(config.value, spec.apiPort);
-    configs.push({ ...updated, apiSocket, defaultDirectory: directory });
+  const found = readNodeConfigs(stateDir, known);
+  if (found.length === 0) {
+    const first = readNodeConfig(stateDir, known.nodes[0]?.name ?? "");
+    return fail(`${first.ok ? "" : first.error}, and no other node is left\n${RESTORE_NODE}`);
   }
-  const file = buildClusterFile(stateDir, sockets, configs);
+  const foreign = found.find(({ clusterId }) => clusterId !== known.clusterId);
+  if (foreign !== undefined) {
+    return fail(
+      `${getNodeDirectory(stateDir, foreign.name)} belongs to another cluster ` +
+        `(${foreign.clusterId}, not ${known.clusterId})\nUse another --state-dir.`,
+    );
+  }
+
+  // The state directory or the socket directory may have moved since the last run.
+  const configs = found.map((config) => ({
+    ...withApiPort(config, spec.apiPort),
+    apiSocket: getNodeSocketPath(sockets, config.name),
+    defaultDirectory: directory,
+  }));
+  const built = buildClusterFile(stateDir, sockets, configs);
+  const nodes = known.nodes.map(
+    (node) => built.nodes.find(({ name }) => name === node.name) ?? { ...node, pids: {} },
+  );
+  const file = { ...built, nodes };
   const problem = checkClusterMatches(spec, file);
   if (problem !== undefined) return fail(problem);
+
   for (const config of configs) writeNodeConfig(stateDir, config);
   return ok({ file, nodes: configs });
 }
@@ -166,12 +173,10 @@ function withApiPort(config: NodeConfig, requested: number | undefined): NodeCon
 /** Returns an error if `--api-port` differs, since a running cluster cannot change its port. */
 export function checkApiPort(
   { stateDir, apiPort }: Pick<LocalClusterSpec, "stateDir" | "apiPort">,
-  { nodes }: Pick<ClusterFile, "nodes">,
+  file: Pick<ClusterFile, "nodes">,
 ): string | undefined {
-  const config = readNodeConfig(stateDir, nodes[0]?.name ?? "");
-  if (apiPort === undefined || !config.ok || (config.value.apiPort ?? 0) === apiPort) {
-    return undefined;
-  }
+  const config = readAnyNodeConfig(stateDir, file);
+  if (apiPort === undefined || !config || (config.apiPort ?? 0) === apiPort) return undefined;
   return `it is already running without --api-port ${apiPort}\nRun skein down, then try again.`;
 }
 
@@ -185,22 +190,28 @@ function rebuild(
   const configs: NodeConfig[] = [];
   for (const name of names) {
     const config = readNodeConfig(stateDir, name);
-    if (!config.ok) return fail(`${why}, and ${config.error}`);
+    if (!config.ok) return fail(`${why}, and ${config.error}\n${RESTORE_NODE}`);
     configs.push(config.value);
   }
   configs.sort(compareByRoleAndName);
   const members = configs.flatMap((config) => config.bootstrap ?? []);
   const missing = members.find(
-    (member) => !configs.some((config) => config.nodeId === member.nodeId),
+    // A replacement has the address of the manager that it replaced.
+    ({ address }) => !configs.some((each) => address === `${each.address}:${each.managerPort}`),
   );
   if (missing !== undefined) {
     return fail(`${why}, and the directory of manager ${missing.address} is missing\n${remedy}`);
   }
-  const found = resume(spec, configs, configs[0]?.clusterId ?? "");
+  const found = resume(spec, buildClusterFile(stateDir, spec.sockets, configs));
   if (!found.ok) return found;
   const path = clusterFilePath(stateDir);
   if (existsSync(path)) renameSync(path, `${path}.damaged`);
   return ok({ ...found.value, notice: `${path} was rebuilt from the nodes' files.` });
+}
+
+/** The names of all node directories, also of nodes that have left `cluster.json`. */
+export function listNodeDirectories(stateDir: string): readonly string[] {
+  return entries(stateDir).filter((name) => NODE_DIRECTORY.test(name));
 }
 
 /** Returns the indexes k (127.0.k.n) of the clusters beside this one and in the default place. */
@@ -233,8 +244,7 @@ export function listRunningClusters(): readonly string[] {
 export function listStoredVolumes(
   stateDir: string,
 ): readonly { readonly node: string; readonly name: string }[] {
-  const nodes = entries(stateDir).filter((entry) => NODE_DIRECTORY.test(entry));
-  return nodes.flatMap((node) =>
+  return listNodeDirectories(stateDir).flatMap((node) =>
     entries(join(stateDir, node, "volumes"))
       .filter((name) => !name.startsWith("."))
       .map((name) => ({ node, name })),
@@ -246,7 +256,7 @@ export async function purgeStateDirectory(
   stateDir: string,
   sockets: string,
 ): Promise<readonly string[]> {
-  for (const name of entries(stateDir).filter((entry) => NODE_DIRECTORY.test(entry))) {
+  for (const name of listNodeDirectories(stateDir)) {
     const config = readNodeConfig(stateDir, name);
     const directory = getNodeDirectory(stateDir, name);
     if (config.ok) {
@@ -284,8 +294,7 @@ function removeEmpty(directory: string): void {
 export function isClusterDirectory(stateDir: string): boolean {
   const known = readClusterFile(stateDir);
   if (known.ok || known.error.code === "newer") return true;
-  const nodes = entries(stateDir).filter((name) => NODE_DIRECTORY.test(name));
-  return nodes.some((name) => readNodeConfig(stateDir, name).ok);
+  return listNodeDirectories(stateDir).some((name) => readNodeConfig(stateDir, name).ok);
 }
 
 /** Returns the socket directory. `cluster.json` wins, since the environment may have changed. */

@@ -1,6 +1,8 @@
 /**
  * `skein up` creates or resumes a local cluster, or repairs one that is running. The process
  * that holds the state directory's lock is the only launcher. Others wait for it and attach.
+ *
+ * The nodes that start keep running, even without a leader, because every repair needs them.
  */
 
 import { accessSync, constants, rmSync } from "node:fs";
@@ -21,7 +23,12 @@ import { stopDashboard } from "./dashboard-process.ts";
 import { stopLocalCluster } from "./down.ts";
 import { Launcher } from "./launcher.ts";
 import { checkNodeProgramsBuilt } from "./node-process.ts";
-import { getReadyTimeoutMs, type ReadyWaitOptions, waitForNodesReady } from "./nodes-ready.ts";
+import {
+  formatShortfall,
+  getReadyTimeoutMs,
+  type Shortfall,
+  waitForNodesReady,
+} from "./nodes-ready.ts";
 import { claimSocketDirectory, getLauncherSocketPath, makePrivateDirectory } from "./paths.ts";
 import { chooseLocalNetworkMode } from "./planes.ts";
 import { killTasks, listLiveClusterPids } from "./processes.ts";
@@ -68,9 +75,9 @@ export interface LocalClusterHandle {
 }
 
 export type ClusterStartResult =
-  | { readonly kind: "started"; readonly handle: LocalClusterHandle }
+  | { readonly kind: "started"; readonly handle: LocalClusterHandle; readonly shortfall: Shortfall }
   /** The cluster was already running, started by another process. */
-  | { readonly kind: "attached"; readonly file: ClusterFile };
+  | { readonly kind: "attached"; readonly file: ClusterFile; readonly shortfall: Shortfall };
 
 /** Starts the cluster in this process, or attaches to it. The error is a message for the user. */
 export async function startLocalCluster(
@@ -167,13 +174,14 @@ async function attach(
   options: ClusterStartOptions,
   file: ClusterFile,
 ): Promise<Result<LockResult, string>> {
-  const problem =
-    checkClusterMatches(options, file) ??
-    checkApiPort(options, file) ??
-    (await repairCluster(options, file));
+  const problem = checkClusterMatches(options, file) ?? checkApiPort(options, file);
   if (problem !== undefined) return fail(problem);
+  const repaired = await repairCluster(options, file);
+  if (!repaired.ok) return repaired;
+
   const now = readClusterFile(options.stateDir);
-  return now.ok ? ok({ kind: "attached", file: now.value }) : fail(now.error.message);
+  if (!now.ok) return fail(now.error.message);
+  return ok({ kind: "attached", file: now.value, shortfall: repaired.value });
 }
 
 async function startLocked(
@@ -201,35 +209,48 @@ async function startLocked(
   if (options.advertise === ADVERTISE_NONE)
     await advertiseCluster(launcher, stateDir, ADVERTISE_NONE);
   options.started(handle);
-  const failed =
-    (await startNodes(launcher, { isResumed, warn })) ?? (await applyOptions(launcher, options));
-  settle(failed);
-  if (failed === undefined) return ok({ kind: "started", handle });
+
+  const started = await startNodes(launcher, options, prepared.value);
+  settle(started.ok ? undefined : started.error);
+  if (started.ok) return ok({ kind: "started", handle, shortfall: started.value });
   await handle.stop("the cluster did not become ready");
-  return fail(failed);
+  return started;
 }
 
+/** Fails if an option cannot be applied, or the user stops the cluster meanwhile. */
 async function startNodes(
   launcher: Launcher,
-  options: Required<ReadyWaitOptions>,
-): Promise<string | undefined> {
-  launcher.startAll();
-  const { nodes } = launcher.file;
-  const failed = await launcher.ready(nodes, getReadyTimeoutMs(nodes.length));
-  const notReady = failed ?? (await waitForNodesReady(launcher, options));
-  if (notReady !== undefined || options.isResumed) return notReady;
-  for (const warning of await reserveManagers(launcher.file)) options.warn(warning);
-  return undefined;
-}
-
-async function applyOptions(
-  launcher: Launcher,
   options: ClusterStartOptions,
-): Promise<string | undefined> {
-  const changed = await changeCluster(launcher, options.stateDir, options);
-  if (!changed.ok) return changed.error;
-  for (const notice of changed.value) options.warn(notice);
-  return undefined;
+  { claim: { blocked = [] }, isResumed }: Prepared,
+): Promise<Result<Shortfall, string>> {
+  const { stateDir, warn, advertise, listen, managers, workers } = options;
+  const nodes = launcher.file.nodes.filter(
+    ({ name }) => !blocked.some(({ node }) => node === name),
+  );
+  for (const node of nodes) launcher.startNode(node);
+  const failures = [...blocked, ...(await launcher.ready(nodes, getReadyTimeoutMs(nodes.length)))];
+
+  // A new address may be what the cluster needs to get a leader.
+  const opened = await changeCluster(launcher, stateDir, { advertise, listen });
+  if (!opened.ok) return opened;
+
+  const isStopping = (): boolean => launcher.stopping;
+  const wait = { isResumed, failures, isStopping, warn };
+  const shortfall = await waitForNodesReady({ stateDir, file: launcher.file }, wait);
+  if (launcher.stopping) return fail("the cluster was stopped during startup");
+  if (shortfall.error !== undefined) return ok(shortfall);
+
+  if (!isResumed) {
+    for (const warning of await reserveManagers(launcher.file)) warn(warning);
+    // A new cluster is of use only as it was ordered.
+    const isWhole = shortfall.failures.length === 0;
+    return ok(isWhole ? shortfall : { ...shortfall, error: "not all nodes have started" });
+  }
+
+  const grown = await changeCluster(launcher, stateDir, { managers, workers, dropsRemoved: true });
+  if (!grown.ok) return grown;
+  for (const notice of grown.value) warn(notice);
+  return ok(shortfall);
 }
 
 interface Prepared {
@@ -250,7 +271,17 @@ async function prepare(options: ClusterStartOptions): Promise<Result<Prepared, s
     const locked = unlockNodes(stateDir, file);
     if (locked !== undefined) return fail(locked);
     const claim = await reclaimAddresses({ index: file.index, nodes, owner });
-    return claim.ok ? ok({ file, claim: claim.value, isResumed: true }) : claim;
+    if (!claim.ok) return claim;
+
+    // Another program's port on all addresses blocks every manager. Nothing would work then.
+    const { blocked = [], release } = claim.value;
+    const managers = nodes.filter(({ role }) => role === "manager");
+    const free = managers.filter(({ name }) => !blocked.some(({ node }) => node === name));
+    const error =
+      managers.length > 0 && free.length === 0 && formatShortfall({ failures: blocked });
+    if (!error) return ok({ file, claim: claim.value, isResumed: true });
+    release();
+    return fail(error);
   }
   const { managers, workers } = getSize(options);
   const noSpace = checkDiskSpace(stateDir, managers);

@@ -6,6 +6,7 @@ export type ProblemSeverity = "critical" | "warning";
 export const PROBLEM_SEVERITIES = {
   "no-majority": "critical",
   "manager-unreachable": "warning",
+  "majority-on-one-machine": "warning",
   outage: "critical",
   rehearsal: "warning",
   "root-rotation-blocked": "warning",

@@ -16,6 +16,8 @@ export const toLauncherSchema = v.variant("kind", [
   v.object({ kind: v.literal("leave") }),
   /** A manager is about to end and wants to be started again. */
   v.object({ kind: v.literal("restart") }),
+  /** A manager has put its log aside and ends. Its next process joins as a new Raft member. */
+  v.object({ kind: v.literal("rejoin") }),
   /** This node serves these published ports now: bind 127.0.0.1 and hand the sockets over. */
   v.object({
     kind: v.literal("published"),

@@ -14,6 +14,7 @@ export interface ListedProblem extends DashboardProblem {
 export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "no-majority": "No majority",
   "manager-unreachable": "A manager is unreachable",
+  "majority-on-one-machine": "The majority depends on one machine",
   outage: "Several nodes are unreachable",
   rehearsal: "This cluster is a rehearsal",
   "root-rotation-blocked": "The CA rotation is blocked",

@@ -2,12 +2,17 @@
  * Finds outages: groups of nodes that stopped responding at about the same time. If most nodes are
  * in one, the fault is more likely in the network or in the leader than in all of those nodes.
  * Replacing their tasks would only overload the nodes that are left. Kubernetes stops evictions for
- * the same reason.
+ * the same reason. The nodes of a local cluster whose whole machine is lost count as one.
  *
  * Only stored node rows are used, so a new leader and `skein status` reach the same result.
  */
 import type { NodeId } from "@skein/common/ids";
-import { isNodeReserved, isNodeUnresponsive, type Node } from "@skein/common/model/node";
+import {
+  isLocalNode,
+  isNodeReserved,
+  isNodeUnresponsive,
+  type Node,
+} from "@skein/common/model/node";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { NODE_RETURN_WAIT_MS, OUTAGE_GAP_MS } from "../limits.ts";
 import type { ClusterView } from "./view.ts";
@@ -38,9 +43,11 @@ export function findOutages(view: ClusterView): ReadonlyMap<NodeId, Outage> {
     ({ spec }) => spec.availability !== "drain" && !isNodeReserved(spec),
   );
   const ready = counted.filter(({ status }) => status.state === "ready");
+  const count = isLocalMachineLost(nodes) ? countMachines : countNodes;
+
   const outages = new Map<NodeId, Outage>();
   for (const group of groupByTime(counted.filter(({ status }) => isNodeUnresponsive(status)))) {
-    const outage = toOutage(group, ready);
+    const outage = toOutage(group, ready, count(group));
     if (outage !== undefined) for (const { id } of group) outages.set(id, outage);
   }
   cache.set(nodes, outages);
@@ -57,6 +64,20 @@ export function findReplacementHoldDeadline(
   return until !== undefined && until > now ? until : undefined;
 }
 
+/** No local node is left, and a manager elsewhere has recorded that. */
+function isLocalMachineLost(nodes: readonly Node[]): boolean {
+  const ready = nodes.filter(({ status }) => status.state === "ready");
+  return !ready.some(isLocalNode) && ready.some(({ spec }) => spec.role === "manager");
+}
+
+function countMachines(nodes: readonly Node[]): number {
+  return new Set(nodes.map((node) => (isLocalNode(node) ? "local" : node.id))).size;
+}
+
+function countNodes(nodes: readonly Node[]): number {
+  return nodes.length;
+}
+
 /** Sorts the nodes by the time they went down, and starts a new group at each long gap. */
 function groupByTime(nodes: readonly Node[]): readonly (readonly Node[])[] {
   const groups: Node[][] = [];
@@ -69,11 +90,18 @@ function groupByTime(nodes: readonly Node[]): readonly (readonly Node[])[] {
   return groups;
 }
 
-/** `nodes` is sorted by time. Returns undefined if the group has always been a minority. */
-function toOutage(nodes: readonly Node[], ready: readonly Node[]): Outage | undefined {
+/**
+ * `nodes` is sorted by time, and counts as `silent` failures. Returns undefined if the group has
+ * always been a minority.
+ */
+function toOutage(
+  nodes: readonly Node[],
+  ready: readonly Node[],
+  silent: number,
+): Outage | undefined {
   const began = changedAt(nodes[0]);
   const returns = ready.map(changedAt).filter((time) => time > began);
-  const affected = nodes.length + returns.length;
+  const affected = silent + returns.length;
   if (affected < 2 || affected <= ready.length - returns.length) return undefined;
   const latest = storeTime(changedAt(nodes.at(-1)) + OUTAGE_HOLD_MS);
   const lastReturn = returns.reduce((a, b) => Math.max(a, b), 0);
@@ -81,7 +109,7 @@ function toOutage(nodes: readonly Node[], ready: readonly Node[]): Outage | unde
     returns.length === 0
       ? undefined
       : storeTime(Math.min(lastReturn + NODE_RETURN_WAIT_MS, latest));
-  const holdUntil = nodes.length > ready.length ? latest : (returnBy ?? latest);
+  const holdUntil = silent > ready.length ? latest : (returnBy ?? latest);
   return { nodes, ready: ready.length, holdUntil, returnBy };
 }
 

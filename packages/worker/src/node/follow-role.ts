@@ -85,7 +85,7 @@ export class NodeRoleReconciler {
       log.write("info", "role changed", { role });
     } else if (!runsManager(config) || this.#manager !== undefined) return;
     if (role === "worker") {
-      await this.#manager?.stop();
+      await (this.#manager ?? this.#createSupervisor()).stop();
       this.#manager = undefined;
       // After a failed promotion this process already serves the API, so stop serving first.
       await serve(false);
@@ -100,15 +100,19 @@ export class NodeRoleReconciler {
   }
 
   async #startManager(): Promise<string | undefined> {
+    this.#manager = this.#createSupervisor();
+    const failed = await this.#manager.start();
+    if (failed !== undefined) this.#manager = undefined;
+    return failed;
+  }
+
+  #createSupervisor(): ManagerSupervisor {
     const { stateDir, log, leave, restart } = this.#options;
     const serves = (): void => {
       for (const setting of this.#settings.values()) this.#manager?.send(setting);
       this.#options.serves();
     };
-    this.#manager = new ManagerSupervisor({ stateDir, log, leave, restart, serves });
-    const failed = await this.#manager.start();
-    if (failed !== undefined) this.#manager = undefined;
-    return failed;
+    return new ManagerSupervisor({ stateDir, log, leave, restart, serves });
   }
 }
 

@@ -126,7 +126,8 @@ export class HostWatcher {
   setManagers(addresses: readonly string[]): void {
     const names = this.#followed.managers.filter((address) => isIP(parseHost(address) ?? "") === 0);
     this.#followed = { ...this.#followed, managers: [...new Set([...addresses, ...names])] };
-    this.#save();
+    if (this.#options.config.local) this.#saveLocalManagers();
+    else this.#save();
   }
 
   /** For a node that knows none of these managers. The agent reads them when it starts again. */
@@ -220,6 +221,20 @@ export class HostWatcher {
     try {
       if (!isDeepStrictEqual(next, config)) writeNodeConfig(this.#options.stateDir, next);
       this.#saved = this.#followed;
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  /** The launcher owns the rest of a local node's file, so the node writes it only for a change. */
+  #saveLocalManagers(): void {
+    const { managers } = this.#followed;
+    const config = readNodeConfigFile(this.#options.stateDir);
+    if (config === undefined || isDeepStrictEqual(new Set(config.managers), new Set(managers)))
+      return;
+
+    try {
+      writeNodeConfig(this.#options.stateDir, { ...config, managers });
     } catch (error) {
       this.#failed(error);
     }

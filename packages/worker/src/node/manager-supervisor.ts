@@ -62,6 +62,8 @@ export class ManagerSupervisor {
   async stop(): Promise<void> {
     this.#closed = true;
     clearTimeout(this.#restartTimer);
+    // The launcher of a local cluster starts its first managers.
+    if (this.#child === undefined) this.#adopted ??= findLockHolder(this.#directory());
     const pid = this.#child?.pid ?? this.#adopted;
     if (pid === undefined || !this.#isRunning()) return;
     killProcess(pid, "SIGTERM");

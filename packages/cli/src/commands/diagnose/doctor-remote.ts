@@ -9,6 +9,7 @@ import {
 } from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
 import type { ApiClient } from "../../api/client.ts";
+import { compareNames } from "../../output/order.ts";
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 import { defaultDataDirectory, findInstallation } from "../../server/paths.ts";
@@ -17,6 +18,7 @@ import { callApi, callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   findLocalCluster,
+  formatClusterFlag,
   type GlobalFlags,
   orFail,
   print,
@@ -173,20 +175,36 @@ export async function forceNewRemoteCluster(
   // This read blocks until the manager has become the leader.
   await callApi(api, { method: "GET", path: `/nodes/${id}` }, "confirm the new cluster");
   const others = status.nodes.filter((node) => node.role === "manager" && node.id !== id);
-  const left = others.map((node) => node.name);
-  if (flags.json === true) return printJson({ manager, left });
-  print(`${manager} is now the only manager. The state in its log is preserved.`);
-  if (left.length === 0) return;
-  print(`The other managers (${left.join(", ")}) rejoin automatically when they return.`);
-  print(
-    "To remove one that is permanently lost, run: skein node demote NODE; skein node rm --force NODE",
+  printForcedCluster(
+    manager,
+    others.map((node) => node.name),
+    flags,
   );
 }
 
-export function summarizeQuorum({ quorum, leader }: ManagerStatusResponse, hasQuorum: boolean) {
+export function printForcedCluster(
+  manager: string,
+  others: readonly string[],
+  flags: GlobalFlags,
+): void {
+  const left = others.toSorted(compareNames);
+  if (flags.json === true) return printJson({ manager, left });
+  print(`${manager} is now the only manager. The state in its log is preserved.`);
+  if (left.length === 0) return;
+
+  print(`The other managers (${left.join(", ")}) rejoin automatically when they return.`);
+  print("They then discard every change that this manager does not have.");
+  const remove = `skein node rm --force NODE${formatClusterFlag(flags)}`;
+  print(`To remove one that is permanently lost, run: ${remove}`);
+}
+
+export function summarizeQuorum(status: ManagerStatusResponse, hasQuorum: boolean) {
+  const { quorum, leader, problems } = status;
   const { voters, contact } = quorum;
   const needed = quorumSize(voters);
-  const more = contact > needed ? `${contact - needed} more may fail` : "no more may fail";
+  const spare = contact > needed ? `${contact - needed} more may fail` : "no more may fail";
+  const isTied = problems.some(({ kind }) => kind === "majority-on-one-machine");
+  const more = isTied && contact > needed ? "but one machine's loss can end the majority" : spare;
   const verb = needed === 1 ? "is" : "are";
   const head = `${contact} of ${plural(voters, "manager")} in contact, ${needed} ${verb} needed`;
   const state = hasQuorum ? `led by ${leader?.name}, ${more}` : "no leader, changes are rejected";

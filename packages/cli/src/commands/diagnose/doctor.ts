@@ -20,20 +20,15 @@ import {
   type LocalClusterNode,
   toSocketPath,
 } from "../../local/cluster-file.ts";
+import { explainLostNode, listIntactManagers } from "../../local/lost-nodes.ts";
 import { fetchManagerStatus } from "../../local/manager-status.ts";
+import { isManager } from "../../local/node-state.ts";
 import { startNode, type TargetNode } from "../../local/nodes.ts";
 import { getNodeDirectory } from "../../local/paths.ts";
 import { listLiveNodePids, waitForProcessExit } from "../../local/processes.ts";
 import { formatSize, plural } from "../../output/text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import {
-  CommandError,
-  findLocalCluster,
-  type GlobalFlags,
-  orFail,
-  print,
-  printJson,
-} from "../shared/target.ts";
+import { CommandError, findLocalCluster, type GlobalFlags, orFail } from "../shared/target.ts";
 import {
   checkLocalMachine,
   type DoctorFlags,
@@ -42,6 +37,7 @@ import {
   findMissingBundles,
   forceNewRemoteCluster,
   printDiagnosis,
+  printForcedCluster,
   summarizeQuorum,
 } from "./doctor-remote.ts";
 import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
@@ -94,14 +90,15 @@ async function doctor(flags: DoctorFlags): Promise<void> {
   const quorum = best?.quorum.voters
     ? summarizeQuorum(best, !best.stale)
     : { hasQuorum: false, text: "No manager is responding." };
-  const problems = await applyLocalRemedies(local, flags, [
+  const found = [
     ...probes.flatMap((probe) => checkManager(probe, best)),
     ...probes.flatMap(({ status }) => (status === undefined ? [] : findMissingBundles(status))),
     ...probes.flatMap(({ node }) => storageFindings(local, node)),
     ...diskFindings(local),
     ...findRemovedNodes(local, best),
     ...(best?.problems ?? []).filter((problem) => isNotYetReported(local, problem)),
-  ]);
+  ];
+  const problems = await applyLocalRemedies(local, flags, found, best);
   const api = new ApiClient(local.managers.map((node) => toSocketPath(node.api)));
 
   // Without a quorum the nodes' states are outdated, and the command must not wait for dead ones.
@@ -128,6 +125,9 @@ async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Pr
   }
   const node = local.managers.find((manager) => manager.name === name);
   if (node === undefined) throw new CommandError(`Cannot ${what}: manager ${name} not found`);
+  const lost = explainLostNode(local.stateDir, name);
+  if (lost !== undefined)
+    throw new CommandError(`Cannot ${what}: ${lost}\nChoose another manager.`);
   const probes = await Promise.all(local.managers.map((manager) => probeManager(local, manager)));
   const best = pickBestStatus(probes);
   if (best?.stale === false) {
@@ -146,14 +146,10 @@ async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Pr
   const marker = join(getNodeDirectory(local.stateDir, name), "force-new-cluster");
   writeFileSync(marker, "", { mode: 0o600 });
   await startWithMarker(marker, { stateDir: local.stateDir, node }, what);
-  const others = local.managers
-    .filter((manager) => manager !== node)
-    .map((manager) => manager.name);
-  if (flags.json === true) return printJson({ manager: name, left: others });
-  print(`${name} is now the only manager. The state in its log is preserved.`);
-  if (others.length === 0) return;
-  print(`The other managers (${others.join(", ")}) are rejected on their first restart.`);
-  print(`They rejoin on the second. Run: skein start ${others.join(" ")}`);
+
+  const managers = (own ?? best)?.nodes.filter(({ role }) => role === "manager") ?? local.managers;
+  const others = managers.filter(({ id }) => id !== node.id).map((manager) => manager.name);
+  printForcedCluster(name, others, flags);
 }
 
 /** Retries, because the launcher starts nothing until it has seen the killed process end. */
@@ -173,7 +169,8 @@ async function startWithMarker(marker: string, target: TargetNode, what: string)
 function findLocal(flags: GlobalFlags): Local | undefined {
   const local = findLocalCluster(flags);
   if (local === undefined) return undefined;
-  const managers = local.file.nodes.filter((node) => node.role === "manager");
+  const intact = listIntactManagers(local.stateDir, local.file);
+  const managers = local.file.nodes.filter((node) => isManager(node) || intact.includes(node.name));
   return { ...local, managers: managers.sort(compareByRoleAndName) };
 }
 
@@ -229,8 +226,8 @@ function findRemovedNodes(
 
 /** The local managers were examined directly. A majority may depend on joined ones too. */
 function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
-  if (problem.kind === "process-stalled" || problem.kind === "no-majority") return true;
-  if (SHORTAGE_CHECKS.some((kind) => kind === problem.kind)) return true;
+  const kinds = ["process-stalled", "no-majority", "majority-on-one-machine", ...SHORTAGE_CHECKS];
+  if (kinds.includes(problem.kind ?? "")) return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");
   return (

@@ -15,7 +15,9 @@ import { READY_POLL_MS } from "../../limits.ts";
 import { compareByRoleAndName } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
 import { findRunningDashboard } from "../../local/dashboard-process.ts";
+import { listIntactManagers } from "../../local/lost-nodes.ts";
 import { fetchManagerStatus } from "../../local/manager-status.ts";
+import { isManager } from "../../local/node-state.ts";
 import { getLauncherSocketPath } from "../../local/paths.ts";
 import { listLiveClusterPids, listLiveNodePids } from "../../local/processes.ts";
 import { resolveSocketDirectory } from "../../local/state-directory.ts";
@@ -95,11 +97,15 @@ async function status(flags: StatusFlags): Promise<void> {
     }
     if (isNonManagerStatus(response)) {
       printText(formatNonManagerStatus(response));
-      await printProblems(api, listOwnProblems(response));
+      const own = listOwnProblems(response);
+      await printProblems(
+        api,
+        local ? await applyLocalRemedies(local, flags, own, undefined) : own,
+      );
       return printLeaderlessTasks(withoutLeader);
     }
     const problems = local
-      ? await applyLocalRemedies(local, flags, response.problems)
+      ? await applyLocalRemedies(local, flags, response.problems, response)
       : response.problems;
     beginScreen(flags);
     showStatus(response, local !== undefined);
@@ -136,7 +142,7 @@ async function fetchBestStatus(
 ): Promise<StatusResponse> {
   const first = await callRoute(api, "GET /skein/v1/status", what);
   if (!first.stale || local === undefined) return first;
-  for (const node of local.file.nodes.filter((manager) => manager.role === "manager")) {
+  for (const node of local.file.nodes.filter(isManager)) {
     const other = await fetchManagerStatus(node, PROBLEMS_TIMEOUT_MS);
     if (other?.stale === false) return other;
   }
@@ -237,6 +243,5 @@ function showWithoutManagers({ stateDir, file }: LocalCluster, flags: GlobalFlag
   });
   printTable(["NODE", "ROLE", "MANAGER", "WORKER", "ADDRESS"], rows);
   print("");
-  const down = nodes.filter((node) => node.role === "manager").map((node) => node.name);
-  print(`To start the managers, run: skein start ${down.join(" ")}`);
+  print(`To start the managers, run: skein start ${listIntactManagers(stateDir, file).join(" ")}`);
 }

@@ -1,7 +1,6 @@
 /** Tells the user of `skein up` what other machines can reach, if anything. */
-import { MAPPED_PORTS_PER_NODE } from "@skein/common/model/port-map";
 import type { ApiClient } from "../../api/client.ts";
-import { readPortMap } from "../../local/advertise.ts";
+import { findLastMappedPort, readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
 import { expandListenAddress, hasMachineAddress } from "../../local/machine-addresses.ts";
 import { fetchPortProblems } from "../../local/published-host.ts";
@@ -22,7 +21,7 @@ export async function printExposure(
   if (map === undefined) return;
   const closed = await explainClosedCluster({ stateDir, file }, flags);
   if (closed !== undefined) return printNotice(closed);
-  const last = map.firstPort + file.nodes.length * MAPPED_PORTS_PER_NODE - 1;
+  const last = findLastMappedPort(map, file);
   print(`Other machines can join at ${map.address}, TCP ports ${map.firstPort} to ${last}.`);
   if (flags.advertiseAddr === undefined) return;
   print("A machine that joins serves all published ports on its own network address.");

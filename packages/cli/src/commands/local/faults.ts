@@ -8,7 +8,9 @@ import { isManager } from "../../local/node-state.ts";
 import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
 import { listLiveNodePids } from "../../local/processes.ts";
 import { printIncidentHint } from "../diagnose/incident.ts";
+import { findLostNodeProblems } from "../diagnose/lost-node-problems.ts";
 import { mayBeOutOfDate } from "../diagnose/status-text.ts";
+import { formatRemedy } from "../service/last-output.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, isLeaderNode } from "../shared/requests.ts";
@@ -227,11 +229,23 @@ async function start(names: readonly string[], flags: StartFlags): Promise<void>
         "To start a new cluster beside this one, run: skein up --cluster NAME",
     );
   }
+
+  const lost = findLostNodeProblems({ stateDir, file }, flags, status);
+  const explainLoss = ({ name }: LocalClusterNode): string | undefined => {
+    const found = lost.find(({ subject }) => subject === name);
+    return (
+      found && [`Cannot start ${name}: ${found.problem}`, ...formatRemedy(found.remedy)].join("\n")
+    );
+  };
+  const wanted = isAll ? members : named;
   const messages: string[] = [];
-  for (const node of isAll ? members : named) {
+  for (const node of wanted.filter((each) => explainLoss(each) === undefined)) {
     messages.push(orFail(await startNode({ stateDir, node }), `start ${node.name}`));
   }
-  report(flags, messages);
+  if (messages.length > 0) report(flags, messages);
+
+  const failure = wanted.map(explainLoss).find((text) => text !== undefined);
+  if (failure !== undefined) throw new CommandError(failure);
 }
 
 interface NodeLookup extends LocalTaskLookup {

@@ -13,10 +13,12 @@ import {
   type DashboardUrls,
   ensureDashboard,
 } from "../../local/ensure-dashboard.ts";
-import { listReadyNodes } from "../../local/nodes-ready.ts";
+import { listIntactManagers, listLostNodes } from "../../local/lost-nodes.ts";
+import { listReadyNodes, type Shortfall } from "../../local/nodes-ready.ts";
 import { plural, shellQuote } from "../../output/text.ts";
 import { callRoute, getServiceName } from "../shared/requests.ts";
 import {
+  CommandError,
   colours,
   formatClusterFlag,
   type GlobalFlags,
@@ -27,6 +29,7 @@ import {
   printText,
 } from "../shared/target.ts";
 import { printExposure } from "./exposure.ts";
+import { describeShortfall } from "./shortfall.ts";
 
 /** Contains only `skein`, so putting it on the PATH shadows no other command. */
 export const SKEIN_BIN_DIRECTORY = fileURLToPath(new URL("../bin", import.meta.url));
@@ -38,6 +41,7 @@ const LINE_COLUMNS = 80;
 export interface ReadyCluster {
   readonly stateDir: string;
   readonly file: ClusterFile;
+  readonly shortfall?: Shortfall;
   readonly startedAt?: bigint;
 }
 
@@ -46,28 +50,46 @@ export interface ReadyFlags extends GlobalFlags, DashboardReach {
   readonly advertiseAddr?: string;
 }
 
-/** Also starts the dashboard's server if `flags.dashboard` is set. */
+/** Also starts the dashboard's server if `flags.dashboard` is set. Fails without a leader. */
 export async function printClusterReady(
   flags: ReadyFlags,
-  { stateDir, file, startedAt }: ReadyCluster,
+  { stateDir, file, shortfall = { failures: [] }, startedAt }: ReadyCluster,
 ): Promise<void> {
+  const problems = await describeShortfall({ stateDir, file }, flags, shortfall);
+  if (shortfall.error !== undefined) {
+    const state = `The nodes that have started keep running until skein down${formatClusterFlag(flags)}.`;
+    const lines = [`Cannot start the cluster: ${shortfall.error}`, ...problems, state];
+    throw new CommandError(lines.join("\n"));
+  }
+  for (const line of problems) printNotice(line);
+
+  const lost = listLostNodes(stateDir, file).map(({ name }) => name);
+  const missing = [...new Set([...lost, ...shortfall.failures.map(({ node }) => node)])];
   const dashboard = flags.dashboard ? await ensureDashboard(stateDir, flags) : undefined;
   if (dashboard?.ok === false) printNotice(`The dashboard did not start: ${dashboard.error}`);
   const url = dashboard?.ok === true ? dashboard.value.url : undefined;
-  if (flags.json === true) return printJson({ ...file, ...(url && { dashboard: url }) });
+  if (flags.json === true)
+    return printJson({ ...file, ...(url && { dashboard: url }), ...(missing[0] && { missing }) });
+  if (listIntactManagers(stateDir, file).every((name) => missing.includes(name)))
+    return print("The workers follow a joined manager. Run other commands on its machine.");
+
   const api = new ApiClient([toSocketPath(file.api)]);
   // Without a leader, this fails.
   const rows = await callRoute(api, "GET /nodes", "list the cluster's nodes");
-  const nodes = listReadyNodes(rows, file.nodes);
+  const nodes = listReadyNodes(rows, file.nodes).filter(({ name }) => !missing.includes(name));
   const count = (role: string): string =>
     plural(nodes.filter((node) => node.role === role).length, role);
   const seconds =
     startedAt === undefined
       ? ""
       : ` in ${(Number(process.hrtime.bigint() - startedAt) / 1e9).toFixed(1)} s`;
-  print(`${colours.green("Ready")}: ${count("manager")} and ${count("worker")}${seconds}.`);
-  const managers = nodes.filter((node) => node.role === "manager").length;
-  const even = startedAt === undefined ? undefined : explainEvenManagerCount(managers);
+  const state =
+    missing.length === 0
+      ? colours.green("Ready")
+      : colours.yellow(`Running without ${missing.join(", ")}`);
+  print(`${state}: ${count("manager")} and ${count("worker")}${seconds}.`);
+  const all = rows.filter(({ Spec }) => Spec.Role === "manager").length;
+  const even = startedAt === undefined ? undefined : explainEvenManagerCount(all);
   if (even !== undefined) print(colours.yellow(even));
   const joined = rows.filter(({ ID }) => !file.nodes.some(({ id }) => id === ID));
   const ready = joined.filter(({ Status }) => Status.State === "ready").length;

@@ -5,7 +5,7 @@ import { PLANE_CHOICES, type PlaneChoice } from "@skein/common/model/cluster";
 import { parseRecordingRetention } from "@skein/common/system/telemetry/node-recording";
 import { Option } from "commander";
 import { resolveAdvertiseAddress } from "../../local/advertise.ts";
-import { type ClusterFile, readClusterFile } from "../../local/cluster-file.ts";
+import { readClusterFile } from "../../local/cluster-file.ts";
 import { isBackgroundLauncher, sendToParent, startDetachedCluster } from "../../local/detached.ts";
 import { stopLocalCluster } from "../../local/down.ts";
 import { fetchJoinedNotice } from "../../local/joined-notice.ts";
@@ -40,7 +40,7 @@ import {
   resolveNewStateDir,
   resolveStateDir,
 } from "../shared/target.ts";
-import { printClusterReady, type ReadyFlags } from "./ready.ts";
+import { printClusterReady, type ReadyCluster, type ReadyFlags } from "./ready.ts";
 
 interface UpFlags extends ReadyFlags {
   readonly managers?: number;
@@ -131,12 +131,12 @@ async function up(flags: UpFlags): Promise<void> {
       },
     });
     progress.done();
-    const { file, attached } = orFail(started, what);
+    const { file, attached, shortfall } = orFail(started, what);
     const logout = getLogoutWarning();
     if (logout !== undefined) printNotice(logout);
     return attached
-      ? showAttached(flags, { file, stateDir })
-      : printClusterReady(flags, { stateDir, file, startedAt });
+      ? showAttached(flags, { file, stateDir, shortfall })
+      : printClusterReady(flags, { stateDir, file, shortfall, startedAt });
   }
   await runInForeground(flags, {
     stateDir,
@@ -192,7 +192,14 @@ async function runInForeground(flags: UpFlags, run: ForegroundRun): Promise<void
   }
   const result: ClusterStartResult = orFail(started, "start the cluster");
   if (result.kind === "attached") return showAttached(flags, { ...result, stateDir });
-  await printClusterReady(flags, { stateDir, file: result.handle.file, startedAt });
+  const { shortfall } = result;
+  const cluster = { stateDir, file: result.handle.file, shortfall, startedAt };
+  // This process is the launcher, which the repairs need. So it fails only when it ends.
+  await printClusterReady(flags, cluster).catch((error: unknown) => {
+    if (!(error instanceof CommandError)) throw error;
+    printNotice(error.message);
+    process.exitCode = 1;
+  });
   if (flags.json !== true) {
     print(colours.dim("Run these in another terminal, in this directory."));
     print(colours.dim("Ctrl-C stops the cluster and keeps its data."));
@@ -231,7 +238,7 @@ async function launchInBackground(flags: UpFlags, stateDir: string): Promise<voi
     throw new CommandError(`Cannot start the cluster: ${started.error}`);
   }
   const { value } = started;
-  sendToParent({ kind: "ready", attached: value.kind === "attached" });
+  sendToParent({ kind: "ready", attached: value.kind === "attached", shortfall: value.shortfall });
   if (process.connected) process.disconnect();
   if (value.kind === "started") await value.handle.ended;
 }
@@ -295,12 +302,8 @@ function outliveTheTerminal(): void {
   }
 }
 
-interface Attached {
-  readonly stateDir: string;
-  readonly file: ClusterFile;
-}
-
-async function showAttached(flags: UpFlags, { stateDir, file }: Attached): Promise<void> {
+async function showAttached(flags: UpFlags, cluster: ReadyCluster): Promise<void> {
+  const { file } = cluster;
   const pid = file.launcher?.pid;
   printNotice(`Cluster ${file.name} is already running (launcher pid ${pid ?? "unknown"}).`);
   const outdated = checkRunningBuild(file, readOwnBuild());
@@ -308,7 +311,7 @@ async function showAttached(flags: UpFlags, { stateDir, file }: Attached): Promi
     const which = formatClusterFlag(flags);
     printNotice(`${outdated}\nRun: skein down${which} && skein up --detach${which}`);
   }
-  await printClusterReady(flags, { stateDir, file });
+  await printClusterReady(flags, cluster);
 }
 
 async function down(flags: DownFlags): Promise<void> {

@@ -97,6 +97,11 @@ async function joinCluster(address: string | undefined, flags: JoinFlags): Promi
   }
   await waitForLeader(api, formatOwnCommand(installation));
   await reportJoined(api, flags, formatOwnCommand(installation));
+  // A token does not show its role, so the node cannot know that this one is a manager's.
+  if (member?.role === "worker") {
+    printNotice("It was in the cluster already, and a token does not change its role.");
+    printNotice(`To make it a manager, run on a manager: skein node promote ${member.name}`);
+  }
   explainRunningNode(installation, settings);
 }
 

@@ -85,10 +85,15 @@ export function pickErrorLine(output: readonly string[]): string {
 }
 
 /** Each machine's command and each alternative gets its own line, so that it can be pasted. */
-function formatRemedy(remedy: string): readonly string[] {
+export function formatRemedy(remedy: string): readonly string[] {
   if (!/^(skein|on) /.test(remedy)) return [remedy];
   const parts = remedy.replace(/^skein /, "Run: $&").split(/; (?=if |on )/);
   return parts.map((part) => part.charAt(0).toUpperCase() + part.slice(1));
+}
+
+/** The lines of a problem, for a notice or an error. */
+export function formatProblem({ object, problem, remedy }: ClusterProblem): readonly string[] {
+  return [`! ${object}: ${problem}`, ...formatRemedy(remedy).map((line) => `  ${line}`)];
 }
 
 /** Prints each problem with its remedy and, for a failing program, its error line. */

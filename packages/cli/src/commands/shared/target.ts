@@ -22,6 +22,8 @@ import {
 import { READY_POLL_MS } from "../../limits.ts";
 import { type ClusterFile, readClusterFile, toSocketPath } from "../../local/cluster-file.ts";
 import { isClusterRunning, isSocketStale } from "../../local/is-running.ts";
+import { listIntactManagers } from "../../local/lost-nodes.ts";
+import { isManager } from "../../local/node-state.ts";
 import {
   findStateDirectory,
   getDefaultStateDirectory,
@@ -287,8 +289,13 @@ async function connectLocal(stateDir: string): Promise<Result<ApiClient, string>
   const file = readClusterFile(stateDir);
   if (!file.ok) return fail(file.error.message);
   const { api, nodes, name } = file.value;
-  const managers = nodes.filter((node) => node.role === "manager").map((node) => node.api);
-  const sockets = [api, ...managers].map(toSocketPath);
+  // Without a manager on this machine, a worker says where to go.
+  const managers = nodes.filter(isManager);
+  const hasManager =
+    managers.some(({ pids }) => pids.manager) ||
+    listIntactManagers(stateDir, file.value).length > 0;
+  const sockets = (hasManager ? [{ api }, ...managers] : nodes).map((to) => toSocketPath(to.api));
+
   if (await isClusterRunning(stateDir, file.value, sockets)) return ok(new ApiClient(sockets));
   return fail(`cluster ${name} is down\nRun: skein up`);
 }

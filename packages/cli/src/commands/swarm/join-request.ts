@@ -1,13 +1,16 @@
 /** Asks a running node to join a cluster, and reports the result. */
 
+import { isNonManagerStatus } from "@skein/common/api/status-response";
 import { withManagerPort } from "@skein/common/host-port";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import {
   checkOwnNode,
   formatMachineFindings,
   type MachineFindings,
 } from "../diagnose/machine-checks.ts";
+import { formatProblem } from "../service/last-output.ts";
 import { callApi, callRoute } from "../shared/requests.ts";
 import { type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
 
@@ -78,8 +81,18 @@ export async function reportJoined(
   const role = info.Swarm.ControlAvailable ? "manager" : "worker";
   if (flags.json === true) printJson({ nodeId, role });
   else print(`This machine joined as a ${role} (node ${nodeId}).`);
+  if (role === "manager") await printMachineMajority(api);
   const checked = await checkOwnNode(api);
   if (checked !== undefined) formatJoinFindings(checked, skein).forEach(printNotice);
+}
+
+/** A user who adds a manager expects the cluster to survive the loss of a machine. */
+async function printMachineMajority(api: ApiClient): Promise<void> {
+  const status = await tryCallRoute(api, "GET /skein/v1/status");
+  if (!status.ok || isNonManagerStatus(status.value)) return;
+
+  const found = status.value.problems.find(({ kind }) => kind === "majority-on-one-machine");
+  if (found !== undefined) formatProblem(found).forEach(printNotice);
 }
 
 /** Shows in full only what may keep the node from working. */

@@ -35,3 +35,13 @@ export function suggestStart(view: ClusterView, nodes: readonly Node[], addresse
   const remedy = [suggestLocalCommand(view, command), ...joined].join("; ");
   return isDown ? { remedy } : { remedy, nodesToStart: names };
 }
+
+/** Ends a sentence with the command that makes one of these managers the only one. */
+export function suggestForce(view: ClusterView, survivors: readonly Node[]): string {
+  const [node] = survivors.toSorted((a, b) => (nodeName(a) < nodeName(b) ? -1 : 1));
+  if (node === undefined) return ": skein force-new-cluster on a survivor";
+
+  const command = `skein force-new-cluster ${nodeName(node)}`;
+  if (view.nodes.list().every(isLocalNode)) return `, run: ${command}`;
+  return `, on ${isLocalNode(node) ? "the machine of skein up" : nodeName(node)}, run: ${command}`;
+}

@@ -32,7 +32,8 @@ import { findBackupProblems } from "./backup-problems.ts";
 import { findDeploymentProblems } from "./deployment-problems.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
-import { type Advice, suggestStart } from "./node-remedies.ts";
+import { findMachineMajorityProblems } from "./machine-majority.ts";
+import { type Advice, suggestForce, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems } from "./rehearsal-problems.ts";
 import { findRequestProblems } from "./request-problems.ts";
@@ -79,6 +80,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
   const services = view.services.list().filter((service) => service.removed !== true);
   return [
     ...quorumProblems(nodes, input),
+    ...findMachineMajorityProblems(view, input.raft.members),
     ...findRehearsalProblems(view),
     ...findOutageProblems(view, now),
     ...findRotationProblems(view),
@@ -146,10 +148,9 @@ function quorumProblems(
     }
     const needed = `${majority} of ${voters} managers`;
     const problem = `no leader: changes are rejected until ${needed} are reachable`;
-    const remedy =
-      missing === ""
-        ? start
-        : `${start}; if a majority is permanently lost: skein force-new-cluster on a survivor`;
+    const survivors = nodes.filter((node) => findMember(node, raft)?.answers);
+    const force = `if a majority is permanently lost${suggestForce(input.view, survivors)}`;
+    const remedy = missing === "" ? start : `${start}; ${force}`;
     return [{ ...aboutCluster("no-majority"), problem: `${problem}${missing}`, ...advice, remedy }];
   }
   if (names === "" || contact >= voters) return [];
