@@ -165,6 +165,7 @@ const MATRICES = [
   "test/failures/standby-faults.test.ts",
   "test/integration/volume-copy.test.ts",
   "test/failures/update-under-fire.test.ts",
+  "test/hosts/three-machines.test.ts",
   "test/images/anonymous-volumes.test.ts",
   "test/images/attachable-overlays.test.ts",
   "test/images/networks.test.ts",

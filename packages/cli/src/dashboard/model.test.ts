@@ -163,6 +163,18 @@ describe("the dashboard's model", () => {
     expect(model.tracker.loss).to.deep.include({ movedMs: 900, steps });
   });
 
+  it("leaves a recovery as it is when a newer task leaves the restarted node", () => {
+    const model = started();
+    const report = (key: string, row: ReturnType<typeof task>) =>
+      model.applyLine("m2", { at: T, tasks: { [key]: row } }, row.at);
+    model.setLocals(locals({ w1: "killed" }), T);
+    report("s1.1", task(1, { id: "t8", node: "w2", at: T + 831 }));
+    model.setLocals(locals({}), T + 3000);
+    report("s1.9", task(9, { id: "t9", node: "w1", at: T + 5000 }));
+    report("s1.9", task(9, { id: "t10", node: "w2", at: T + 9400 }));
+    expect(model.tracker.loss).to.deep.include({ moved: 1, movedMs: 831 });
+  });
+
   it("records when the last node's gossip declared a node dead", () => {
     const model = started();
     const response = (by: string, state: string, sinceMs: number) => {

@@ -1,6 +1,11 @@
 import type { ApiNode } from "@skein/common/api/objects";
 import { expect } from "chai";
-import { checkNodeReadiness, getReadyTimeoutMs, listReadyNodes } from "./nodes-ready.ts";
+import {
+  checkNodeReadiness,
+  getReadyTimeoutMs,
+  isMajorityAway,
+  listReadyNodes,
+} from "./nodes-ready.ts";
 
 const NODES = [
   { id: "a", name: "manager-1" },
@@ -11,16 +16,26 @@ const row = (ID: string, State: string, Role = "worker") =>
 
 describe("a local cluster that comes up", () => {
   it("waits for every node", () => {
-    const missing = "1 of 2 nodes are ready";
-    expect(checkNodeReadiness([row("a", "ready")], NODES, false)).to.deep.equal({
-      missing,
-      removed: [],
-    });
+    const waiting = { waiting: ["worker-1"], removed: [] };
+    expect(checkNodeReadiness([row("a", "ready")], NODES, false)).to.deep.equal(waiting);
     const both = [row("a", "ready"), row("b", "down")];
-    expect(checkNodeReadiness(both, NODES, true)).to.deep.equal({ missing, removed: [] });
-    expect(
-      checkNodeReadiness([row("a", "ready"), row("b", "ready")], NODES, false).missing,
-    ).to.equal(undefined);
+    expect(checkNodeReadiness(both, NODES, true)).to.deep.equal(waiting);
+    const ready = [row("a", "ready"), row("b", "ready")];
+    expect(checkNodeReadiness(ready, NODES, false).waiting).to.deep.equal([]);
+  });
+
+  it("stops waiting for a leader only if managers that it did not start are missing", () => {
+    const isAway = (silentMs: number, starting: readonly string[]) => {
+      const members = [{ nodeId: "a" }, ...["b", "c"].map((nodeId) => ({ nodeId, silentMs }))];
+      const status = { quorum: { voters: 3, contact: 1 }, members };
+      return isMajorityAway(
+        status,
+        starting.map((id) => ({ id })),
+      );
+    };
+    expect(isAway(10_000, ["a"])).to.equal(true);
+    expect(isAway(2000, ["a"])).to.equal(false);
+    expect(isAway(30_000, ["a", "b"])).to.equal(false);
   });
 
   it("lists the ready nodes with their current roles", () => {
@@ -39,6 +54,7 @@ describe("a local cluster that comes up", () => {
 
   it("goes on without nodes that were removed from it", () => {
     expect(checkNodeReadiness([row("a", "ready")], NODES, true)).to.deep.equal({
+      waiting: [],
       removed: ["worker-1"],
     });
   });

@@ -6,6 +6,8 @@ import { expect } from "chai";
 import { buildClusterFile, clusterFilePath, writeClusterFile } from "./cluster-file.ts";
 import { nodeConfigPath, readNodeConfig, writeNodeConfig } from "./create.ts";
 import { buildNodeConfigs } from "./layout.ts";
+import { explainLostNode } from "./lost-nodes.ts";
+import { listNodeProcessKinds } from "./own-manager.ts";
 import {
   checkUnrelatedFiles,
   findLocalCluster,
@@ -144,14 +146,24 @@ describe("what a state directory holds", () => {
     expect(findError()).to.match(/the directory of manager 127.0.3.2:2377 is missing/);
   });
 
-  it("a node.json that is deleted, damaged, or another cluster's: refused by its path", () => {
+  it("a node.json that is deleted or damaged: skipped. Another cluster's: refused", () => {
     makeCluster(true);
     const path = nodeConfigPath(stateDir, "manager-2");
     const config = readNodeConfig(stateDir, "manager-2");
+    const expectLost = (cause: string) => {
+      const found = findLocalCluster(wanted());
+      const { file, nodes } = (found.ok && found.value) || expect.fail("no cluster");
+      expect(file.nodes.map(({ name }) => name)).to.include("manager-2");
+      expect(nodes.map(({ name }) => name))
+        .to.include("manager-1")
+        .and.not.include("manager-2");
+      expect(explainLostNode(stateDir, "manager-2")).to.contain(`${path} ${cause}`);
+      expect(listNodeProcessKinds(stateDir, { name: "manager-2" })).to.deep.equal([]);
+    };
     rmSync(path);
-    expect(findError()).to.contain(`${path} cannot be read (ENOENT`);
+    expectLost("cannot be read (ENOENT");
     writeFileSync(path, "{");
-    expect(findError()).to.contain(`${path} is damaged`);
+    expectLost("is damaged");
     if (config.ok) writeNodeConfig(stateDir, { ...config.value, clusterId: clusterId("c2") });
     expect(findError()).to.match(/manager-2 belongs to another cluster \(c2, not c1\)/);
   });

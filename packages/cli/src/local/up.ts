@@ -194,7 +194,7 @@ async function startLocked(
     lock.release();
     return prepared;
   }
-  const { file, claim, isResumed } = prepared.value;
+  const { file, claim } = prepared.value;
   // Kill tasks whose agents died with an earlier launcher, since no node will adopt them.
   if (!keepsTasks) await killTasks(options.stateDir, file.nodes);
   const { stateDir, restartAfterMs, warn, progress } = options;

@@ -1,4 +1,4 @@
-/** `skein doctor` and `skein force-new-cluster` for a cluster of machines, through its API. */
+/** `skein doctor` for a cluster of machines, through its API. */
 
 import { resolve } from "node:path";
 import { SELF_NODE_ID } from "@skein/common/api/machine-info";
@@ -147,55 +147,6 @@ function checkWithoutNode(flags: DoctorFlags): Promise<MachineFindings> {
 function printMachineFindings(machine: MachineFindings): void {
   for (const line of formatMachineFindings(machine)) print(line);
   if (machine.findings.length === 0) print(formatAllClear(machine, " on this machine"));
-}
-
-/** Makes the connected manager the only one. `name` guards against picking the wrong manager. */
-export async function forceNewRemoteCluster(
-  name: string | undefined,
-  flags: GlobalFlags,
-): Promise<void> {
-  const what = "force a new cluster";
-  const api = await connectApi(flags, what);
-  const status = await callRoute(api, "GET /skein/v1/status", what);
-  if (isNonManagerStatus(status)) {
-    throw new CommandError(
-      `Cannot ${what}: this node is not a manager\nRun the command on a manager.`,
-    );
-  }
-  const { id } = status.answeredBy;
-  const manager = (status.nodes.find((node) => node.id === id) ?? status.answeredBy).name;
-  if (name !== undefined && name !== manager && name !== id) {
-    throw new CommandError(`Cannot ${what}: this node is ${manager}\nRun the command on ${name}.`);
-  }
-  await callApi(
-    api,
-    { method: "POST", path: "/swarm/init", body: { ForceNewCluster: true } },
-    what,
-  );
-  // This read blocks until the manager has become the leader.
-  await callApi(api, { method: "GET", path: `/nodes/${id}` }, "confirm the new cluster");
-  const others = status.nodes.filter((node) => node.role === "manager" && node.id !== id);
-  printForcedCluster(
-    manager,
-    others.map((node) => node.name),
-    flags,
-  );
-}
-
-export function printForcedCluster(
-  manager: string,
-  others: readonly string[],
-  flags: GlobalFlags,
-): void {
-  const left = others.toSorted(compareNames);
-  if (flags.json === true) return printJson({ manager, left });
-  print(`${manager} is now the only manager. The state in its log is preserved.`);
-  if (left.length === 0) return;
-
-  print(`The other managers (${left.join(", ")}) rejoin automatically when they return.`);
-  print("They then discard every change that this manager does not have.");
-  const remove = `skein node rm --force NODE${formatClusterFlag(flags)}`;
-  print(`To remove one that is permanently lost, run: ${remove}`);
 }
 
 export function summarizeQuorum(status: ManagerStatusResponse, hasQuorum: boolean) {

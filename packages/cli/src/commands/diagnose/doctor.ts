@@ -1,6 +1,6 @@
 /**
  * `skein doctor` checks the quorum, managers, logs, disks, nodes, services and machines, and
- * suggests remedies. `skein force-new-cluster` is the last resort.
+ * suggests remedies.
  */
 
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
@@ -40,23 +40,16 @@ import {
   printForcedCluster,
   summarizeQuorum,
 } from "./doctor-remote.ts";
+import { forceNewCluster } from "./force-new-cluster.ts";
 import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
 import { checkNodes } from "./machine-checks.ts";
-import { followsJoinedLeader } from "./status-text.ts";
-
-/** `doctor` reports a manager as frozen or stuck if it does not respond in this time. */
-const DOCTOR_TIMEOUT_MS = 1000;
-
-interface Local extends LocalCluster {
-  readonly managers: readonly LocalClusterNode[];
-}
-
-/** `status` is undefined if the manager does not respond. */
-interface ManagerProbe {
-  readonly node: LocalClusterNode;
-  readonly status: ManagerStatusResponse | undefined;
-  readonly isRunning: boolean;
-}
+import {
+  findLocalManagers,
+  type LocalManagers,
+  type ManagerProbe,
+  pickBestStatus,
+  probeManager,
+} from "./manager-probes.ts";
 
 export function addDoctorCommands(program: SkeinCommand): void {
   program
@@ -81,7 +74,7 @@ export function addDoctorCommands(program: SkeinCommand): void {
 
 async function doctor(flags: DoctorFlags): Promise<void> {
   if (flags.machine === true) return diagnoseMachine(flags);
-  const local = findLocal(flags);
+  const local = findLocalManagers(flags);
   if (local === undefined) return diagnoseRemoteCluster(flags);
   const probes = withoutRemovedManagers(
     await Promise.all(local.managers.map((node) => probeManager(local, node))),
@@ -114,81 +107,6 @@ async function doctor(flags: DoctorFlags): Promise<void> {
   await printDiagnosis(api, flags, { quorum, problems, machines });
 }
 
-async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Promise<void> {
-  const what = "force a new cluster";
-  const local = findLocal(flags);
-  if (local === undefined) return forceNewRemoteCluster(name, flags);
-  if (name === undefined) {
-    throw new CommandError(
-      `Cannot ${what}: no manager was specified\nRun: skein force-new-cluster NODE`,
-    );
-  }
-  const node = local.managers.find((manager) => manager.name === name);
-  if (node === undefined) throw new CommandError(`Cannot ${what}: manager ${name} not found`);
-  const lost = explainLostNode(local.stateDir, name);
-  if (lost !== undefined)
-    throw new CommandError(`Cannot ${what}: ${lost}\nChoose another manager.`);
-  const probes = await Promise.all(local.managers.map((manager) => probeManager(local, manager)));
-  const best = pickBestStatus(probes);
-  if (best?.stale === false) {
-    const leader = best.leader?.name;
-    const other = "Remove lost managers with skein node demote NODE or skein node rm --force NODE.";
-    throw new CommandError(
-      `Cannot ${what}: the cluster still has a quorum, led by ${leader}\n${other}`,
-    );
-  }
-  const own = probes.find((probe) => probe.node === node)?.status;
-  if (own?.members.length === 0) throw new CommandError(EMPTY_LOG_MESSAGE);
-  const pids = listLiveNodePids(local.stateDir, node).filter((pid) => pid === node.pids.manager);
-  for (const pid of pids) killProcess(pid, "SIGKILL");
-  await waitForProcessExit(pids);
-  // The manager process deletes this marker once it has written its new configuration.
-  const marker = join(getNodeDirectory(local.stateDir, name), "force-new-cluster");
-  writeFileSync(marker, "", { mode: 0o600 });
-  await startWithMarker(marker, { stateDir: local.stateDir, node }, what);
-
-  const managers = (own ?? best)?.nodes.filter(({ role }) => role === "manager") ?? local.managers;
-  const others = managers.filter(({ id }) => id !== node.id).map((manager) => manager.name);
-  printForcedCluster(name, others, flags);
-}
-
-/** Retries, because the launcher starts nothing until it has seen the killed process end. */
-async function startWithMarker(marker: string, target: TargetNode, what: string): Promise<void> {
-  const start = async () => {
-    orFail(await startNode(target), what);
-    return !existsSync(marker);
-  };
-  const timeoutMs = 10 * DOCTOR_TIMEOUT_MS;
-  if (await pollUntil(start, { timeoutMs, intervalMs: READY_POLL_MS, skipLateAttempt: true }))
-    return;
-  throw new CommandError(
-    `Cannot ${what}: ${target.node.name} did not apply the change\nCheck its log.`,
-  );
-}
-
-function findLocal(flags: GlobalFlags): Local | undefined {
-  const local = findLocalCluster(flags);
-  if (local === undefined) return undefined;
-  const intact = listIntactManagers(local.stateDir, local.file);
-  const managers = local.file.nodes.filter((node) => isManager(node) || intact.includes(node.name));
-  return { ...local, managers: managers.sort(compareByRoleAndName) };
-}
-
-async function probeManager(local: Local, node: LocalClusterNode): Promise<ManagerProbe> {
-  const pid = node.pids.manager;
-  const isRunning = pid !== undefined && listLiveNodePids(local.stateDir, node).includes(pid);
-  const status = await fetchManagerStatus(node, DOCTOR_TIMEOUT_MS);
-  const isCurrent = status && followsJoinedLeader(status);
-  return { node, isRunning, status: isCurrent ? { ...status, stale: false } : status };
-}
-
-/** The status of a manager that is up to date, or else of the one that reaches most others. */
-function pickBestStatus(probes: readonly ManagerProbe[]): ManagerStatusResponse | undefined {
-  const statuses = probes.flatMap(({ status }) => status ?? []);
-  const current = statuses.find(({ stale }) => !stale);
-  return current ?? statuses.sort((a, b) => b.quorum.contact - a.quorum.contact)[0];
-}
-
 /** A removed manager cannot be started again. Only a current status shows that it was removed. */
 export function withoutRemovedManagers(probes: readonly ManagerProbe[]): readonly ManagerProbe[] {
   const best = pickBestStatus(probes);
@@ -210,7 +128,7 @@ function checkManager(
 
 /** A removed node that still runs gets no work, and cannot report that itself. */
 function findRemovedNodes(
-  { stateDir, file }: Local,
+  { stateDir, file }: LocalManagers,
   best: ManagerStatusResponse | undefined,
 ): readonly ClusterProblem[] {
   if (best?.stale !== false) return [];
@@ -225,7 +143,7 @@ function findRemovedNodes(
 }
 
 /** The local managers were examined directly. A majority may depend on joined ones too. */
-function isNotYetReported({ managers }: Local, problem: ClusterProblem): boolean {
+function isNotYetReported({ managers }: LocalManagers, problem: ClusterProblem): boolean {
   const kinds = ["process-stalled", "no-majority", "majority-on-one-machine", ...SHORTAGE_CHECKS];
   if (kinds.includes(problem.kind ?? "")) return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
@@ -241,7 +159,10 @@ function formatSilence(best: ManagerStatusResponse | undefined, node: LocalClust
   return `, no contact for ${Math.round(member.silentMs / 1000)} s`;
 }
 
-function storageFindings({ stateDir }: Local, node: LocalClusterNode): readonly ClusterProblem[] {
+function storageFindings(
+  { stateDir }: LocalManagers,
+  node: LocalClusterNode,
+): readonly ClusterProblem[] {
   const directory = join(getNodeDirectory(stateDir, node.name), "manager");
   const object = `manager ${node.name}`;
   if (!existsSync(join(directory, "raft"))) {
@@ -256,7 +177,7 @@ function storageFindings({ stateDir }: Local, node: LocalClusterNode): readonly 
   return [{ object, problem, remedy }];
 }
 
-function diskFindings({ stateDir }: Local): readonly ClusterProblem[] {
+function diskFindings({ stateDir }: LocalManagers): readonly ClusterProblem[] {
   const space = measureDiskSpace(stateDir);
   const shortage = findShortage(space, {});
   if (shortage === undefined) return [];

@@ -59,11 +59,12 @@ export function suggestReplacement(facts: LostNodeFacts): string {
     .filter((role) => lost.some((node) => node.role === role))
     .map((role) => `--${role}s ${nodes.filter((node) => node.role === role).length}`);
   const replace = `skein up --detach ${size.join(" ")}${which}`;
-  const restore = "put its files back if you have them. Otherwise,";
+  const restore = "Put its files back if you have them. Otherwise,";
 
-  const [survivor] = managers;
+  // The status is the newest of the local managers'.
+  const survivor = managers.find((name) => name === status?.answeredBy.name) ?? managers[0];
   if (survivor === undefined) return `${restore} ${suggestWithoutManager(facts, remove)}`;
-  if (listed.length === 0) return `it was removed. To add a new node in its place, run: ${replace}`;
+  if (listed.length === 0) return `It was removed. To forget it, run: skein up --detach${which}`;
 
   const commands = `${remove}${which} && ${replace}`;
   if (hasLeader) return `${restore} to replace it with a new node, run: ${commands}`;

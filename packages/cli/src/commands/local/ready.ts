@@ -71,7 +71,9 @@ export async function printClusterReady(
   if (flags.json === true)
     return printJson({ ...file, ...(url && { dashboard: url }), ...(missing[0] && { missing }) });
   if (listIntactManagers(stateDir, file).every((name) => missing.includes(name)))
-    return print("The workers follow a joined manager. Run other commands on its machine.");
+    return print(
+      "This machine has no manager. Its workers follow a joined one, so run commands there.",
+    );
 
   const api = new ApiClient([toSocketPath(file.api)]);
   // Without a leader, this fails.

@@ -6,7 +6,7 @@ import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { shellQuote } from "../../output/text.ts";
 import { leaveSwarm } from "../../server/leave.ts";
-import { forceNewRemoteCluster } from "../diagnose/doctor-remote.ts";
+import { forceNewRemoteCluster } from "../diagnose/force-new-cluster.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
 import {

@@ -33,6 +33,7 @@ const STARTING_KINDS: ReadonlySet<string> = new Set([
   "task-pending",
   "task-not-serving",
   "manager-without-vote",
+  "majority-on-one-machine",
   "certificate-not-issued",
 ]);
 const STARTING_DELAY_FACTOR = 8;

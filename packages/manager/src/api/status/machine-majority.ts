@@ -14,6 +14,8 @@ import { listTaskVolumes } from "../../store/volumes/mounts.ts";
 
 /** The fewest machines of which any one may fail. */
 const MACHINES_NEEDED = 3;
+/** A manager that has just joined is still opening its links for this long. */
+const LINKING_MS = 3000;
 
 interface Machine {
   readonly name: string;
@@ -41,8 +43,8 @@ export function findMachineMajorityProblems(
     `of ${voters.length} managers, ${shares}, so the loss of ${which} ends the majority` +
     (others.length === 0 ? "" : `. The cluster survives the loss of ${listNames(others)}`);
 
-  const isWhole = voters.every(({ answers }) => answers);
-  const remedy = `${isWhole ? "" : "when all managers are back, "}${suggestSpread(view, machines)}`;
+  const isWhole = voters.every(({ silentMs = 0 }) => silentMs < LINKING_MS);
+  const remedy = `${isWhole ? "" : "Wait until all managers are back. "}${suggestSpread(view, machines)}`;
   return [
     {
       ...classifyProblem("majority-on-one-machine", "cluster"),
@@ -61,7 +63,7 @@ function suggestSpread(view: ClusterView, machines: readonly Machine[]): string 
     .flatMap(({ nodes }) => nodes.find(({ status }) => status.state === "ready") ?? [])
     .slice(0, Math.max(0, MACHINES_NEEDED - voting.length));
   if (voting.length + promoted.length < MACHINES_NEEDED) {
-    return "join a third machine as a manager. For its line, run: skein swarm join-token manager";
+    return "Join a third machine as a manager. For its line, run: skein swarm join-token manager";
   }
 
   const countData = (node: Node): number => listManagerVolumes(view, node).length;
@@ -73,8 +75,8 @@ function suggestSpread(view: ClusterView, machines: readonly Machine[]): string 
   );
   const commands = [formatRoleChange("promote", promoted), formatRoleChange("demote", demoted)];
 
-  const first = stranded.length === 0 ? "" : `move volume ${stranded.join(" and ")}. Then, `;
-  return `${first}to give each machine one vote, run: ${commands.flat().join(" && ")}`;
+  const first = stranded.length === 0 ? "" : `First move volume ${stranded.join(" and ")}. `;
+  return `${first}To give each machine one vote, run: ${commands.flat().join(" && ")}`;
 }
 
 function formatRoleChange(verb: string, nodes: readonly Node[]): readonly string[] {

@@ -2,6 +2,7 @@ import { nodeId, sessionId } from "@skein/common/ids";
 import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { findClusterProblems, type RaftSummary } from "../../api/status/problems.ts";
+import { findOutages } from "../../store/outage.ts";
 import { describeNode, joinNode } from "../../store/testing.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 
@@ -133,5 +134,32 @@ describe("the remedy for a node that is down", () => {
     stopNodes(cluster, LOCAL);
     const remedy = "on the machine of skein up, run: skein up --detach";
     expect(listRemedies(cluster)).to.deep.equal([remedy, remedy]);
+  });
+});
+
+describe("local nodes that go silent", () => {
+  /** Returns where the replicas are. The local manager m1 has none. */
+  function silence(names: readonly string[], role: "manager" | "worker"): readonly string[] {
+    const cluster = createJoinedCluster();
+    cluster.join("nuc", { role });
+    for (const name of ["w3", "m1"]) startLocal(cluster, name);
+    cluster.advance(60_000);
+    for (const name of names) cluster.down(name, "silent for 3 s", "silent");
+    cluster.converge();
+    return listNodes(cluster);
+  }
+
+  it("count as one if their whole machine is lost", () => {
+    expect(silence([...LOCAL, "w3", "m1"], "manager")).to.deep.equal(["nuc", "pi"]);
+  });
+
+  it("count singly while one of them is left, or no other machine has a manager", () => {
+    const cluster = createJoinedCluster();
+    for (const name of ["w3", "w4", "m1"]) startLocal(cluster, name);
+    cluster.join("nuc", { role: "manager" });
+    cluster.advance(60_000);
+    for (const name of [...LOCAL, "w3", "w4"]) cluster.down(name, "silent for 3 s", "silent");
+    expect(findOutages(cluster.view).size).to.equal(4);
+    expect(silence([...LOCAL, "w3", "m1"], "worker")).to.include.oneOf(LOCAL);
   });
 });
