@@ -136,7 +136,8 @@ const REPAIRS: readonly Row[] = [
       const run = "skein run --name db --constraint node.hostname==worker-2 -v data:/data";
       await laptop.type(`${run} --update-monitor 1s -- sleep 999`);
       const before = await laptop.type("skein node ls -q --filter name=worker-2");
-      await laptop.type(`skein kill worker-2 && rm -r ${STATE}/worker-2`);
+      await laptop.type("skein kill worker-2");
+      await laptop.type(`chmod -R u+w ${STATE}/worker-2 && rm -r ${STATE}/worker-2`);
 
       const said = await lan.follow(await laptop.fail("skein start worker-2"), REMOVE);
       expect(said).to.include("Volume data was on worker-2").and.include("Added worker-2");
@@ -158,7 +159,7 @@ const REPAIRS: readonly Row[] = [
       await lan.waitForLine("laptop", "skein status", /3 of 3 managers/);
       await laptop.type(`skein down && rm -r ${STATE}/manager-1 ${STATE}/manager-3`);
 
-      await lan.follow(await laptop.fail(UP), FORCE);
+      await lan.follow(await laptop.fail(UP), /the majority is lost/);
       await expectWhole(lan, ["laptop"]);
       expect(await nuc.type("skein status")).to.include("in contact with the leader");
       expect(await laptop.type(`skein down && ${UP}`)).to.include("Ready: 3 managers");

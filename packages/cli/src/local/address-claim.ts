@@ -21,7 +21,7 @@ import {
   NODE_PORT_CHOICES,
   type PortPlan,
 } from "./layout.ts";
-import type { NodeFailure } from "./nodes-ready.ts";
+import type { StartFailure } from "./nodes-ready.ts";
 
 const GUARD_PORT = 7077;
 const INDEXES_APART = 7;
@@ -32,7 +32,7 @@ export interface AddressClaim {
   readonly index: number;
   readonly ports: PortPlan;
   /** The nodes that cannot start, because another program has one of their ports. */
-  readonly blocked?: readonly NodeFailure[];
+  readonly blocked?: readonly StartFailure[];
   /** Frees the index. */
   release(): void;
 }
@@ -122,7 +122,7 @@ export async function reclaimAddresses(
     return fail(describeLoopbackError(endpoint, "it does not respond"));
   }
 
-  const blocked: NodeFailure[] = [];
+  const blocked: StartFailure[] = [];
   for (const node of nodes) {
     const taken = await checkEndpointsFree(
       listNodePorts(node).map((at) => `${node.address}:${at}`),

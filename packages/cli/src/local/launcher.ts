@@ -29,7 +29,7 @@ import {
   sendToNode,
 } from "./node-process.ts";
 import { getPartitionAddress, isRunning, type NodeNetworkPartition } from "./node-state.ts";
-import type { NodeFailure } from "./nodes-ready.ts";
+import type { StartFailure } from "./nodes-ready.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
 import { formatSystemError } from "./paths.ts";
 import { cleanUpNodeNetworking } from "./planes.ts";
@@ -171,7 +171,7 @@ export class Launcher {
   async ready(
     nodes: readonly LocalClusterNode[],
     timeoutMs: number,
-  ): Promise<readonly NodeFailure[]> {
+  ): Promise<readonly StartFailure[]> {
     const deadline = performance.now() + timeoutMs;
     for (;;) {
       // A manager that learns of its removal meanwhile is no longer listed.

@@ -73,12 +73,12 @@ export function getReadyTimeoutMs(nodes: number): number {
   return Math.max(CLUSTER_READY_TIMEOUT_MS, nodes * UP_NODE_READY_MS);
 }
 
-const nodeFailureSchema = v.object({ node: text, reason: text });
-export type NodeFailure = Decoded<typeof nodeFailureSchema>;
+const startFailureSchema = v.object({ node: text, reason: text });
+export type StartFailure = Decoded<typeof startFailureSchema>;
 
 /** What a start has left undone. Lost nodes are not listed, because their files show them. */
 export const shortfallSchema = v.object({
-  failures: v.pipe(v.array(nodeFailureSchema), v.readonly()),
+  failures: v.pipe(v.array(startFailureSchema), v.readonly()),
   /** Set if the start has failed, although some nodes run: the cluster has no leader. */
   error: v.exactOptional(text),
 });
@@ -98,7 +98,7 @@ export interface ReadyWaitOptions {
   /** True if the cluster existed before, so that each of its nodes has already joined once. */
   readonly isResumed: boolean;
   /** The nodes that did not start. They are not waited for. */
-  readonly failures?: readonly NodeFailure[];
+  readonly failures?: readonly StartFailure[];
   readonly isStopping?: () => boolean;
   readonly warn?: (line: string) => void;
 }

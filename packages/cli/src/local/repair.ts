@@ -18,8 +18,8 @@ import { listLostNodes } from "./lost-nodes.ts";
 import { resumeNode } from "./nodes.ts";
 import {
   getReadyTimeoutMs,
-  type NodeFailure,
   type Shortfall,
+  type StartFailure,
   waitForNodesReady,
 } from "./nodes-ready.ts";
 import { listNodeProcessKinds } from "./own-manager.ts";
@@ -39,7 +39,7 @@ export async function repairCluster(
   // Closing must also work if a node cannot be repaired.
   if (advertise === ADVERTISE_NONE) await ask(stateDir, { do: "change", advertise });
 
-  const failures: NodeFailure[] = [];
+  const failures: StartFailure[] = [];
   const repair = async (request: LauncherRequest): Promise<string | undefined> => {
     const { ok, message } = await ask(stateDir, request);
     if (ok) warn(message);

@@ -9,16 +9,13 @@ import {
 } from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
 import type { ApiClient } from "../../api/client.ts";
-import { compareNames } from "../../output/order.ts";
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
 import { defaultDataDirectory, findInstallation } from "../../server/paths.ts";
 import { printProblems } from "../service/last-output.ts";
-import { callApi, callRoute, connectApi } from "../shared/requests.ts";
+import { callRoute } from "../shared/requests.ts";
 import {
-  CommandError,
   findLocalCluster,
-  formatClusterFlag,
   type GlobalFlags,
   orFail,
   print,

@@ -3,45 +3,30 @@
  * suggests remedies.
  */
 
-import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findShortage } from "@skein/common/disk-policy";
-import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
-import { pollUntil } from "@skein/common/system/poll";
-import { killProcess } from "@skein/common/system/process/kill";
 import { ApiClient } from "../../api/client.ts";
-import { READY_POLL_MS } from "../../limits.ts";
-import {
-  compareByRoleAndName,
-  type LocalClusterNode,
-  toSocketPath,
-} from "../../local/cluster-file.ts";
-import { explainLostNode, listIntactManagers } from "../../local/lost-nodes.ts";
-import { fetchManagerStatus } from "../../local/manager-status.ts";
-import { isManager } from "../../local/node-state.ts";
-import { startNode, type TargetNode } from "../../local/nodes.ts";
+import { type LocalClusterNode, toSocketPath } from "../../local/cluster-file.ts";
 import { getNodeDirectory } from "../../local/paths.ts";
-import { listLiveNodePids, waitForProcessExit } from "../../local/processes.ts";
+import { listLiveNodePids } from "../../local/processes.ts";
 import { formatSize, plural } from "../../output/text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { CommandError, findLocalCluster, type GlobalFlags, orFail } from "../shared/target.ts";
 import {
   checkLocalMachine,
   type DoctorFlags,
   diagnoseMachine,
   diagnoseRemoteCluster,
   findMissingBundles,
-  forceNewRemoteCluster,
   printDiagnosis,
-  printForcedCluster,
   summarizeQuorum,
 } from "./doctor-remote.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
-import { applyLocalRemedies, type LocalCluster } from "./local-remedies.ts";
+import { applyLocalRemedies } from "./local-remedies.ts";
 import { checkNodes } from "./machine-checks.ts";
 import {
   findLocalManagers,

@@ -1,11 +1,10 @@
 /** What to do about a local node that has lost its directory (local/lost-nodes.ts). */
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
 import { quorumSize } from "@skein/common/model/manager-count";
-import type { LocalClusterNode } from "../../local/cluster-file.ts";
+import type { ClusterFile, LocalClusterNode } from "../../local/cluster-file.ts";
 import { readNodeConfigs } from "../../local/create.ts";
 import { explainLostNode, listIntactManagers, listLostNodes } from "../../local/lost-nodes.ts";
 import { formatClusterFlag, type GlobalFlags } from "../shared/target.ts";
-import type { LocalCluster } from "./local-remedies.ts";
 import { mayBeOutOfDate } from "./status-text.ts";
 
 export interface LostNodeFacts {
@@ -22,7 +21,7 @@ export interface LostNodeFacts {
 
 /** `status` is that of a local manager, if one responds. */
 export function findLostNodeProblems(
-  { stateDir, file }: LocalCluster,
+  { stateDir, file }: { readonly stateDir: string; readonly file: ClusterFile },
   flags: GlobalFlags,
   status: ManagerStatusResponse | undefined,
 ): readonly (ClusterProblem & { readonly subject: string })[] {

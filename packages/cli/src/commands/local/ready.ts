@@ -57,7 +57,8 @@ export async function printClusterReady(
 ): Promise<void> {
   const problems = await describeShortfall({ stateDir, file }, flags, shortfall);
   if (shortfall.error !== undefined) {
-    const state = `The nodes that have started keep running until skein down${formatClusterFlag(flags)}.`;
+    const down = `skein down${formatClusterFlag(flags)}`;
+    const state = `The nodes that have started keep running until ${down}.`;
     const lines = [`Cannot start the cluster: ${shortfall.error}`, ...problems, state];
     throw new CommandError(lines.join("\n"));
   }

@@ -44,7 +44,8 @@ export function findMachineMajorityProblems(
     (others.length === 0 ? "" : `. The cluster survives the loss of ${listNames(others)}`);
 
   const isWhole = voters.every(({ silentMs = 0 }) => silentMs < LINKING_MS);
-  const remedy = `${isWhole ? "" : "Wait until all managers are back. "}${suggestSpread(view, machines)}`;
+  const wait = isWhole ? "" : "Wait until all managers are back. ";
+  const remedy = `${wait}${suggestSpread(view, machines)}`;
   return [
     {
       ...classifyProblem("majority-on-one-machine", "cluster"),
