@@ -12,6 +12,7 @@ import { MACHINES, type MachineName, ThreeMachines, WAIT_MS } from "./three-mach
 
 const GUIDE = fileURLToPath(new URL("../../docs/guides/local-cluster.md", import.meta.url));
 const STEPS = readSections(GUIDE).get("Survive the loss of any machine") ?? [];
+const STEADY_VISITS = 20;
 const STATE = "~/.local/state/skein/default";
 const UP = "skein up --detach --no-dashboard";
 const FORCE = /run: skein force-new-cluster/;
@@ -251,6 +252,10 @@ async function expectWhole(
 
   for (const name of MACHINES) {
     const seen = lan.visits[name].length;
-    await until(WAIT_MS, `${name} serves`, () => lan.visits[name].slice(seen).includes("ok"));
+    await until(WAIT_MS, `${name} serves`, () => {
+      const recent = lan.visits[name].slice(seen).slice(-STEADY_VISITS);
+      if (recent.every((outcome) => outcome === "ok")) return recent.length === STEADY_VISITS;
+      throw new Error(recent.join());
+    });
   }
 }

@@ -22,7 +22,7 @@ const URLS = {
 /** Prints "ok" or the error of each request. A request may wait for a failover. */
 const VISITOR = `(async () => { for (;;) {
   const signal = AbortSignal.timeout(20000);
-  console.log(await fetch(process.argv[1], { signal }).then(
+  console.log(await fetch(process.argv[1], { signal, headers: { connection: "close" } }).then(
     async (response) => (await response.text()).startsWith("Hello") ? "ok" : response.status,
     (error) => error.cause?.code ?? error.name));
   await new Promise((resolve) => setTimeout(resolve, 100));

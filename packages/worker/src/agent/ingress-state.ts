@@ -39,6 +39,7 @@ export class IngressState {
   #settings: IngressSettings | undefined;
   #isStopping = false;
   #hasAllKeys = false;
+  #isRemoved = false;
 
   constructor(deps: IngressStateDeps) {
     this.#deps = deps;
@@ -54,6 +55,7 @@ export class IngressState {
     this.#deps.dataPlane.post({
       kind: "routes",
       ...table,
+      ...(this.#isRemoved && { routes: [] }),
       ...(publishAddresses && { publishAddresses }),
       ...(ingress && { ingress, isStopping: this.#isStopping, hasAllKeys: this.#hasAllKeys }),
     });
@@ -96,6 +98,12 @@ export class IngressState {
     if (this.#hasAllKeys) return;
     this.#hasAllKeys = true;
     if (this.#settings !== undefined) this.#changed();
+  }
+
+  /** Closes the published ports for good. With its last table, the node could only answer 503. */
+  nodeRemoved(): void {
+    this.#isRemoved = true;
+    this.#changed();
   }
 
   /** Returns the time that a balancer gets to notice. */

@@ -417,8 +417,10 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
         return this.#deps.trusted?.(effect.notice);
       case "left":
         this.#hasLeft = true;
-        // A node that leaves unasked was removed. Its process lives on, but starts nothing.
-        return this.#left === undefined ? this.#restarts.end() : this.#left();
+        if (this.#left !== undefined) return this.#left();
+        // A node that leaves unasked was removed. Its process lives on, but serves nothing.
+        this.#ingress.nodeRemoved();
+        return this.#restarts.end();
       case "save":
         return undefined; // Handled by `persist`.
       default:
