@@ -2,10 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { IS_CLOSED } from "../support/closed-clone.ts";
-import { type CommandResult, lines, makeDirectory, Shell } from "./support/shell.ts";
+import { type CommandResult, lines, makeDirectory, Shell, waitForExit } from "./support/shell.ts";
 
 /** Expects one line on stderr, with no stack trace or repeated prefix, and nothing on stdout. */
 function expectError(result: CommandResult, reason: RegExp, code = 1): void {
@@ -107,6 +108,17 @@ describe("a command line", function () {
     const { code, out } = await shell.skein(["help", "--all"]);
     expect(out).to.match(/--state-dir[^]*^ {2}force-new-cluster [^]*^Add a machine/m);
     expect(code).to.equal(0);
+  });
+
+  it("of the manager program has help, and names the command that starts it", async () => {
+    const program = new URL("../../packages/manager/dist/skein-manager.mjs", import.meta.url);
+    const run = (...args: readonly string[]) =>
+      waitForExit(shell.start([process.execPath, fileURLToPath(program), ...args]));
+    expect(await run("--help"))
+      .to.include({ code: 0 })
+      .and.property("out")
+      .match(/^Usage: /);
+    expectError(await run("--state-dir", shell.home), /has no node.json\nRun skein up/);
   });
 
   it("says how to name a stack whose directory's name does not do", async () => {

@@ -93,6 +93,22 @@ describe("skein up and skein join", function () {
     expect((await second.try(findAdvice(joined, "For details"))).out).to.include("cgroup");
   });
 
+  it("the manager's line on a joined worker leads to its promotion", async () => {
+    const line = /skein join .*/.exec(await first.type("skein swarm join-token manager"))?.[0];
+    await first.type(findAdvice(await second.type(`${line} 2>&1`), "To make it a manager"));
+    const status = await until(
+      WAIT_MS,
+      "two managers",
+      async () => /2 of 2 managers[^]*/.exec(await first.type("skein status"))?.[0],
+    );
+    expect(status).to.include("the loss of either machine ends the majority");
+
+    await first.type("skein node demote pi");
+    await until(WAIT_MS, "pi is a worker", async () =>
+      (await second.type("skein status")).includes("is a worker, in contact"),
+    );
+  });
+
   it("--listen serves the ports and the dashboard to others, until it is undone", async () => {
     const web = `http://${FIRST_ADDRESS}:8080/`;
     await second.fail(`curl -sS ${web}`);

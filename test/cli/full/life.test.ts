@@ -1,6 +1,8 @@
 /** A cluster from `up` to `down`: signals, moved or damaged state directories, and shutdowns. */
 
+import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { killProcess } from "@skein/common/system/process/kill";
@@ -126,19 +128,46 @@ describe("the life of a local cluster", function () {
     await down(stateDir);
   });
 
-  it("refuses damage that it cannot repair, and loses nothing", async () => {
+  it("reports damage that it cannot repair, and loses nothing", async () => {
     const stateDir = shell.stateDir("damaged");
     const path = join(stateDir, "manager-1", "node.json");
     const whole = readFileSync(path, "utf8");
     rmSync(path);
     const missing = await up(stateDir, 1);
-    expect(missing.err).to.match(/^Cannot start the cluster: .*node.json cannot be read \(ENOENT/);
-    expect([missing.code, lines(missing.err).length]).to.deep.equal([1, 2]);
-    expect(lines(missing.err)[1]).to.match(/^Restore it, or start a new cluster/);
+    expect(missing.code).to.equal(1);
+    expect(lines(missing.err)[0]).to.match(/^Cannot start the cluster: no manager runs/);
+    expect(missing.err).to.match(/node.json cannot be read \(ENOENT.*\n.*run: skein restore/);
+    expect((await down(stateDir)).out).to.match(/^Cluster default is down/);
+
     writeFileSync(path, whole.replace(/"clusterId": "\w+"/, '"clusterId": "another"'));
     expect((await up(stateDir, 1)).err).to.match(/belongs to another cluster \(another, not /);
     writeFileSync(path, whole);
     expect((await up(stateDir, 1)).code).to.equal(0);
+    await down(stateDir);
+  });
+
+  it("starts without a node that cannot, and adds it once it can", async () => {
+    const stateDir = shell.stateDir("damaged");
+    const identity = join(stateDir, "worker-1", "identity");
+    renameSync(identity, `${identity}.away`);
+    const partial = await up(stateDir, 1);
+    expect(partial.code, partial.err).to.equal(0);
+    expect(partial.err).to.match(/^! node worker-1: it did not start: .*\n.*run: skein up/m);
+    expect(partial.out).to.match(/^Running without worker-1: 1 manager and 0 workers/);
+
+    renameSync(`${identity}.away`, identity);
+    expect((await up(stateDir, 1)).out).to.match(/^Ready: 1 manager and 1 worker/);
+    await down(stateDir);
+
+    const worker = fieldAt(clusterFile(stateDir), "nodes", "1");
+    const other = createServer((socket) => socket.destroy());
+    await once(
+      other.listen(Number(fieldAt(worker, "port")), textAt(worker, "address")),
+      "listening",
+    );
+    const blocked = await up(stateDir, 1).finally(() => other.close());
+    expect(blocked.err).to.include(`is in use by pid ${process.pid}`);
+    expect(blocked.out).to.match(/^Running without worker-1: /);
     await down(stateDir);
   });
 
