@@ -41,7 +41,7 @@ const LINE_COLUMNS = 80;
 export interface ReadyCluster {
   readonly stateDir: string;
   readonly file: ClusterFile;
-  readonly shortfall?: Shortfall;
+  readonly shortfall: Shortfall;
   readonly startedAt?: bigint;
 }
 
@@ -53,7 +53,7 @@ export interface ReadyFlags extends GlobalFlags, DashboardReach {
 /** Also starts the dashboard's server if `flags.dashboard` is set. Fails without a leader. */
 export async function printClusterReady(
   flags: ReadyFlags,
-  { stateDir, file, shortfall = { failures: [] }, startedAt }: ReadyCluster,
+  { stateDir, file, shortfall, startedAt }: ReadyCluster,
 ): Promise<void> {
   const problems = await describeShortfall({ stateDir, file }, flags, shortfall);
   if (shortfall.error !== undefined) {
