@@ -14,6 +14,7 @@ export type RolloutCause =
   | "running-job"
   | "no-node"
   | "node-down"
+  | "majority"
   | "limits-unsupported"
   | "slow-start"
   | "not-serving"
@@ -46,6 +47,8 @@ const specRolloutSchema = v.object({
   reason: v.exactOptional(v.string()),
   /** The task that `reason` is about. */
   taskId: v.exactOptional(v.string()),
+  /** Names the slots that the rollout leaves out, because they are tied to a node that is down. */
+  warning: v.exactOptional(v.string()),
   /** The trial of the spec, once a task serves it. */
   trial: v.exactOptional(trialProgressSchema),
 });

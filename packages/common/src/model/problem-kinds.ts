@@ -39,6 +39,7 @@ export const PROBLEM_SEVERITIES = {
   "label-ignored": "warning",
   "limit-reached": "warning",
   "update-failed": "critical",
+  "update-waiting": "warning",
   "crash-loop": "critical",
   "requests-failing": "critical",
   "job-failed": "critical",

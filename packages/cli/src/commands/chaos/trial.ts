@@ -45,9 +45,13 @@ async function fetchPending(
   const status = await fetchLocalStatus(loadCluster({ stateDir: app.stateDir }, app.what).file);
   if (!status?.leader) return "the cluster has no leader";
   for (const { name, rollout, running, desired } of status.services) {
-    const { state, reason } = rollout?.current ?? rollout ?? {};
-    const isComplete = state ? state === "complete" : running >= desired;
-    if (app.services.includes(name) && !isComplete) return reason ?? `${name} is not ready`;
+    if (!app.services.includes(name)) continue;
+    const own = rollout?.current ?? rollout;
+    // A rollout is also complete without a replica that waits for its node.
+    const isComplete = own
+      ? own.state === "complete" && own.ready + own.completed >= own.desired
+      : running >= desired;
+    if (!isComplete) return own?.reason ?? own?.warning ?? `${name} is not ready`;
   }
   return findMore?.(status);
 }

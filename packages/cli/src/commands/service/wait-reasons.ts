@@ -10,7 +10,7 @@ const REASON_DELAY_MS = 3000;
 /** The most reasons that one wait prints. They contain counts, which may keep changing. */
 const REASONS_MAX = 5;
 /** For these causes the service lists a problem, which has a remedy. */
-const UNPLACED = ["no-node", "dependency", "limits-unsupported"];
+const REMEDIED = ["no-node", "dependency", "limits-unsupported", "majority"];
 const AWAITED = ["running-job", "node-down"];
 
 export class WaitReasons {
@@ -29,7 +29,7 @@ export class WaitReasons {
     problems: readonly ClusterProblem[] = [],
   ): readonly string[] {
     const isAwaited = AWAITED.includes(cause);
-    this.#since = isAwaited || UNPLACED.includes(cause) ? (this.#since ?? now) : undefined;
+    this.#since = isAwaited || REMEDIED.includes(cause) ? (this.#since ?? now) : undefined;
     if (now - (this.#since ?? now) < REASON_DELAY_MS) return [];
     this.#since = now;
     return this.describe(isAwaited ? [{ problem: reason }] : problems);

@@ -223,6 +223,10 @@ async function describeResult(
   if (service.Spec.Mode?.Global && rollout.desired === 0) {
     printNotices(progress, new WaitReasons(name).describe(explained.problems));
   }
+  if (rollout.warning !== undefined) {
+    const later = "It gets the current version when the node returns.";
+    printNotices(progress, [`Warning: ${name}: ${rollout.warning}.`, later]);
+  }
   printNotices(progress, await waitForCertificates(api, service, progress));
   const fallback = await findFallbackHost(api, [service]);
   if (fallback !== undefined) printNotices(progress, [fallback.notice]);

@@ -28,7 +28,7 @@ import {
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
-import { findFailureReason } from "../../leader/orchestrator/rollout-spec.ts";
+import { findFailureReason, getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
 import { getDisplayError } from "../../store/display-text.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -70,7 +70,7 @@ export function findServiceProblems(
     ...classifyProblem(service.job !== undefined && FAILURES.has(kind) ? "job-failed" : kind, name),
     object: `service ${name}`,
     ...advice,
-    remedy: adaptRemedy(view, service, advice.remedy),
+    remedy: kind === "update-waiting" ? advice.remedy : adaptRemedy(view, service, advice.remedy),
   }));
 }
 
@@ -94,7 +94,11 @@ function findHeldIssue(view: ClusterView, service: Service): readonly Issue[] {
   return remedy === undefined ? [] : [{ kind: "update-failed", problem, remedy }];
 }
 
-function findUpdateIssue(view: ClusterView, { spec, updateStatus }: Service): readonly Issue[] {
+function findUpdateIssue(view: ClusterView, service: Service): readonly Issue[] {
+  const { wait } = getSlotsRollout(view, service);
+  if (wait !== undefined) return [{ kind: "update-waiting", ...wait }];
+
+  const { spec, updateStatus } = service;
   if (updateStatus?.state !== "paused" && updateStatus?.state !== "rollback_paused") return [];
   const remedy = `skein service rollback ${spec.name}, or update it again`;
   return [{ kind: "update-failed", problem: describeUpdateStatus(view, updateStatus), remedy }];

@@ -111,9 +111,13 @@ function readProgress(
   const rollout =
     isAdvancing && !wasRolledBackEarlier ? requested : (requested.current ?? requested);
 
-  // A lost node says nothing about the new version.
-  const rollsBack = change.returns && requested.cause !== "node-down";
+  const rollsBack = change.returns && !awaitsReturn(requested);
   return { ...row, tasks: view.tasksOfService(service.id), rollout, isHeld, rollsBack };
+}
+
+/** The wait for a lost node or replica says nothing about the new version. */
+export function awaitsReturn({ cause }: SpecRollout): boolean {
+  return cause === "node-down" || cause === "majority";
 }
 
 /** The store time from which the service fails its deployment, unless something changes. */

@@ -14,7 +14,7 @@ import { decideRollback } from "./decide-rollback.ts";
 import { describeServiceFailure, describeSiteFailure } from "./failures.ts";
 import { findFailedService, type Wait, wait } from "./judge.ts";
 import { judgeSite } from "./judge-site.ts";
-import type { DeploymentState, ServiceProgress } from "./observe.ts";
+import { awaitsReturn, type DeploymentState, type ServiceProgress } from "./observe.ts";
 import { listFinishing, planChange } from "./plan-rollback.ts";
 
 type Plan = Pick<CommandOf<"end-release">, "failure" | "superseded" | "steps">;
@@ -51,7 +51,7 @@ function readVersionInForce(state: DeploymentState, row: ServiceProgress): Servi
   if (!isHeld || before === undefined) {
     return { ...progress, staysBecause: "the next deployment needs it" };
   }
-  return { ...progress, rollsBack: change.returns && rollout.cause !== "node-down" };
+  return { ...progress, rollsBack: change.returns && !awaitsReturn(rollout) };
 }
 
 /** The next deployment needs the new name, so a renamed service goes back under that name. */

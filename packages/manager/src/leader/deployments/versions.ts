@@ -90,7 +90,8 @@ export function isStackSettled({ view, services }: DeploymentState): boolean {
     const isPastTrial = service.trial !== undefined && !isTrialOpen(service.trial);
     const isMonitored =
       rollout.cause === "updating" && isPastTrial && runsOnlyNewVersion(view, row);
-    return rollout.state === "complete" || isMonitored;
+    // An update that keeps its majority may wait for long, and the others need their verdict.
+    return rollout.state === "complete" || isMonitored || rollout.cause === "majority";
   });
 }
 

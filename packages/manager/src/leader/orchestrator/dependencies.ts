@@ -6,7 +6,8 @@
  *
  * Invariants:
  *   D1. Only a dependency's newest version meets a condition: not a task of an earlier spec or run,
- *       and not a service whose own change is still held.
+ *       and not a service whose own change is still held. The exception is an update that waits to
+ *       keep its majority: it serves, and may wait for as long as a server is down.
  *   D2. A dependency that is rolled back while a change waits for it does not release the change.
  */
 
@@ -147,7 +148,7 @@ function checkCompleted(view: ClusterView, service: Service): UnmetDependency | 
 function checkHealthy(view: ClusterView, service: Service): UnmetDependency | undefined {
   const { name } = service.spec;
   const { state, cause, ready, desired } = getSlotsRollout(view, service).rollout;
-  if (state === "complete" && ready > 0) return undefined;
+  if ((state === "complete" && ready > 0) || cause === "majority") return undefined;
   if (cause === "update-paused") return fail(name, "has a paused update");
   // Until its monitor period is over, the update may still be rolled back.
   if (cause === "updating" && ready >= desired)

@@ -11,6 +11,7 @@ import { addStoreTime, type StoreTime } from "@skein/common/time";
 import { UPDATE_PENDING_MS_MAX, UPDATE_ROOM_WAIT_MS } from "../../limits.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { matchesPlacement } from "../scheduler/filter.ts";
+import type { MajorityMargin } from "./majority.ts";
 import { findContentObstacles, listPrefetchingNodes } from "./prefetch.ts";
 import { isServingOrBusy, isTaskLive, type SlotState } from "./slot-state.ts";
 import { SuccessorDryRun } from "./successor-dry-run.ts";
@@ -32,12 +33,12 @@ export interface ReplaceableSlots {
   readonly stuck?: StuckTask | undefined;
 }
 
-/** Selects up to `limit` of the stale slots. */
+/** Selects up to `limit` of the stale slots, and no more serving ones than `margin` spares. */
 export function selectReplaceable(
   context: ControllerContext,
   service: Service,
   stale: readonly SlotState[],
-  limit: number,
+  { limit, margin }: { readonly limit: number; readonly margin: MajorityMargin | undefined },
 ): ReplaceableSlots {
   const { view } = context;
   if (limit === 0 || listPrefetchingNodes(view, service).length > 0) return { states: [] };
@@ -68,11 +69,17 @@ export function selectReplaceable(
 
   const states: SlotState[] = [];
   let stuck: StuckTask | undefined;
+  let spare = margin?.spare ?? 0;
   for (const state of stale) {
     if (states.length === limit) break;
+    const cost = margin?.serving.has(state) ? 1 : 0;
+    if (cost > spare) continue; // O26
+
     const found = state.task && findStuck(state.task);
-    if (found === undefined) states.push(state);
     stuck ??= found;
+    if (found !== undefined) continue;
+    states.push(state);
+    spare -= cost;
   }
   return { states, stuck };
 }

@@ -3,11 +3,13 @@
  * depend on the time or on other services, so it is cached until the service's rows change.
  */
 import type { SpecRollout } from "@skein/common/api/rollout";
+import type { ClusterProblem } from "@skein/common/api/status-response";
 import { taskId } from "@skein/common/ids";
 import { findFailedTask, type Service, type UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTrialOpen } from "@skein/common/model/trial";
+import { storeTime } from "@skein/common/time";
 import { getDisplayError } from "../../store/display-text.ts";
 import { cacheByService } from "../../store/service-cache.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
@@ -15,6 +17,7 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { findMisplacedTasks } from "./enforce.ts";
 import { summarizeJobRun } from "./job-run.ts";
+import { findMajorityMargin } from "./majority.ts";
 import { findIneligibleSlots, findNodesWithoutSlot } from "./node-slots.ts";
 import { listPrefetchingNodes } from "./prefetch.ts";
 import {
@@ -25,7 +28,9 @@ import {
   type SlotRollout,
 } from "./rollout-slot.ts";
 import { isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
+import { describeStrandedSlots, findStrandedSlots } from "./stranded.ts";
 import { isUpdateRunning } from "./update-config.ts";
+import { getUpdatePhase } from "./update-phase.ts";
 
 export interface SlotsRollout {
   readonly rollout: SpecRollout;
@@ -33,7 +38,11 @@ export interface SlotsRollout {
   readonly steadyAt?: number;
   /** When progressing: the store time from which it is blocked, unless something changes. */
   readonly until?: number;
+  /** Set while the update waits to keep a majority. */
+  readonly wait?: Advice;
 }
+
+type Advice = Pick<ClusterProblem, "problem" | "remedy">;
 
 export const getSlotsRollout = cacheByService((view, service) =>
   service.job === undefined ? checkService(view, service) : checkJob(view, service),
@@ -58,7 +67,8 @@ function checkService(view: ClusterView, service: Service): SlotsRollout {
     }
     return misplaced.has(task.id) ? SLOT_IN_PROGRESS : getSlotRollout(view, service, state);
   });
-  const counts = countSlots(slots, desired);
+  const warning = describeStrandedSlots(view, service);
+  const counts = { ...countSlots(slots, desired), ...(warning && { warning }) };
   const { updateStatus: status } = service;
   if (status?.state === "paused" || status?.state === "rollback_paused") {
     const cause = status.state === "paused" ? "update-paused" : "rollback-paused";
@@ -70,6 +80,12 @@ function checkService(view: ClusterView, service: Service): SlotsRollout {
   if (!isRunning && !hasOldTask && !isAwaitingCutover(service)) {
     return combineSlots([...slots, ...pending], counts);
   }
+  const wait = hasOldTask ? explainMajorityWait(view, service) : undefined;
+  if (wait !== undefined) {
+    const why = { cause: "majority", reason: wait.problem };
+    return { rollout: { state: "blocked", ...counts, ...why }, wait };
+  }
+
   // The update decides what a failure means, and has a deadline for all but a node's return (O8).
   const obstacles = slots.flatMap((slot) => (slot.state === "blocked" ? slot.why : []));
   const lost = obstacles.find(({ cause }) => cause === "node-down");
@@ -80,6 +96,25 @@ function checkService(view: ClusterView, service: Service): SlotsRollout {
   return { rollout: { state: "progressing", ...counts, cause: "updating", ...why } };
 }
 
+/** Undefined unless only a replica that the update cannot bring back keeps it from going on. */
+function explainMajorityWait(view: ClusterView, service: Service): Advice | undefined {
+  const margin = findMajorityMargin(view, service);
+  if (margin?.spare !== 0) return undefined;
+
+  const context = { view, now: storeTime(0), wall: 0, newId: () => "" };
+  const phases = margin.down.map((state) => getUpdatePhase(context, service, state).kind);
+  if (phases.some((kind) => kind !== "stranded" && kind !== "settled")) return undefined;
+
+  const { serving, down } = margin;
+  const cause = describeStrandedSlots(view, service) ?? "a replica does not serve";
+  const left = `${serving.size - 1} of ${serving.size + down.length} replicas`;
+  const update = `skein service update --update-parallelism ${down.length + 1}`;
+  return {
+    problem: `the update waits, because it would leave ${left}, which is no majority: ${cause}`,
+    remedy: `bring that replica back, or go on anyway: ${update} ${service.spec.name}`,
+  };
+}
+
 interface DesiredSlots {
   readonly states: readonly SlotState[];
   readonly desired: number;
@@ -87,13 +122,15 @@ interface DesiredSlots {
   readonly pending: readonly SlotRollout[];
 }
 
-/** A global service keeps its slot on a node that is down, but a rollout does not wait for it. */
+/** A rollout does not wait for a stranded slot (O25). A global service does not even count it. */
 function listDesiredSlots(view: ClusterView, service: Service): DesiredSlots {
   const all = listSlotStates(view, service);
   const { mode } = service.spec;
   if (mode.kind === "replicated") {
     const pending = all.length === mode.replicas ? [] : [SLOT_IN_PROGRESS];
-    return { states: all, desired: mode.replicas, pending };
+    const stranded = findStrandedSlots(view, service);
+    const states = all.filter(({ slot }) => !stranded.has(slot.slot));
+    return { states, desired: mode.replicas, pending };
   }
   const unfit = new Set(findIneligibleSlots(view, service, all));
   const states = all
@@ -145,7 +182,7 @@ function checkJob(view: ClusterView, service: Service): SlotsRollout {
   return combineSlots(isChanging ? [...slots, SLOT_IN_PROGRESS] : slots, counts);
 }
 
-type Counts = Pick<SpecRollout, "desired" | "ready" | "completed">;
+type Counts = Pick<SpecRollout, "desired" | "ready" | "completed" | "warning">;
 
 function countSlots(slots: readonly SlotRollout[], desired: number): Counts {
   const count = (wanted: SlotRollout["state"]) =>

@@ -4,7 +4,8 @@
  * rows and never stored, so every manager gives the same result.
  *
  * Invariants:
- *   R1. `complete` implies that every desired slot runs the current spec, or has run it to its end.
+ *   R1. `complete` implies that every desired slot runs the current spec, has run it to its end,
+ *       or is stranded beside one that does (stranded.ts).
  *   R2. A rollout that the cluster has given up is `failed`.
  *   R3. `progressing` has a deadline, unless a job's task runs.
  */

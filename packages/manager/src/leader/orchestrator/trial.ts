@@ -4,7 +4,7 @@
  *
  * Invariants:
  *   O22. While a trial is open, the update replaces no further slot unless every slot of the new
- *        version has failed. Blue-green is exempt: its trial begins at the cutover.
+ *        version has failed or is stranded. Blue-green is exempt: its trial begins at the cutover.
  *   O23. While a trial is open, a sound task of the old version is replaced by the old version.
  */
 import type { TrialProgress } from "@skein/common/api/rollout";
@@ -42,7 +42,7 @@ export function decideTrial(
 ): TrialStep {
   const tried = slots.filter(
     ({ state, phase }) =>
-      isOnTrial(service, state.task) && phase.kind !== "failed" && phase.kind !== "stale",
+      isOnTrial(service, state.task) && !["failed", "stale", "stranded"].includes(phase.kind),
   );
   const task = tried[0]?.state.task;
   if (task === undefined) return { kind: slots.some(isUnfinished) ? "start" : "end" };

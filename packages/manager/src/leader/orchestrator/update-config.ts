@@ -35,10 +35,15 @@ export function isUpdateRunning({ updateStatus }: Service): boolean {
   return updateStatus?.state === "updating" || updateStatus?.state === "rollback_started";
 }
 
-/** A service that is updated blue-green is also rolled back blue-green. */
+/**
+ * A service that is updated blue-green is also rolled back blue-green. An update that has completed
+ * once is resumed only for late slots, maybe after days, and no failure undoes it then.
+ */
 export function getUpdateConfig(service: Service): UpdateConfig {
   const { update, rollback = getAutomaticRollbackConfig(service) } = service.spec;
-  const config = (isRollback(service) ? rollback : update) ?? UPDATE_DEFAULTS;
+  const stated = (isRollback(service) ? rollback : update) ?? UPDATE_DEFAULTS;
+  const hasCompleted = service.updateStatus?.completedAt !== undefined;
+  const config: UpdateConfig = hasCompleted ? { ...stated, failureAction: "continue" } : stated;
   if (isBlueGreen(service.spec)) return { ...config, order: "blue-green" };
   const order =
     holdsHostPorts(service) || isSingleton(service.spec.task) ? "stop-first" : config.order;

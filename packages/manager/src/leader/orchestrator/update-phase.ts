@@ -2,8 +2,8 @@
  * Computes the update progress of one slot. It uses only stored rows, so a new leader sees the same
  * phase.
  *
- * Invariant O8: a slot that is neither up to date nor failed has a deadline. (Swarm has none, so
- * its update hangs forever if the new task cannot be placed.)
+ * Invariant O8: a slot whose new task is neither up to date nor failed has a deadline. (Swarm has
+ * none, so its update hangs forever if the new task cannot be placed.)
  */
 
 import { hasFeature } from "@skein/common/model/features";
@@ -33,6 +33,7 @@ import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
+import { findStrandedSlots } from "./stranded.ts";
 import { getUpdateConfig, isUpdateRunning } from "./update-config.ts";
 
 /** An update's new task fails after this time if it listens elsewhere or its port is taken. */
@@ -48,6 +49,8 @@ export type SlotUpdatePhase =
   /** The task has the current version but is not in rotation yet. It fails at `until`. */
   | { readonly kind: "waiting"; readonly until: StoreTime }
   | { readonly kind: "failed"; readonly task: Task }
+  /** The slot can run only on a node that is down. The update goes on without it (O25). */
+  | { readonly kind: "stranded" }
   /** The task is in rotation and has served since `since`, or ended then without failing. */
   | { readonly kind: "settled"; readonly since: StoreTime };
 
@@ -68,6 +71,11 @@ export function getUpdatePhase(
   const { task } = state;
   const isMoving = decideSlot(view, state).kind === "replace";
   if (task === undefined) return { kind: "moving" };
+  if (findStrandedSlots(view, service).has(state.slot.slot)) {
+    const earlier = findFailure(view, service, state, listAttempts(service, state));
+    return earlier === undefined ? { kind: "stranded" } : { kind: "failed", task: earlier };
+  }
+
   const isOld = task.taskIndex < service.taskIndex;
   // The replacement of an unhealthy task may be held back, and the update may be what fixes it.
   if (isOld && isMoving && !isUnhealthy(task)) return { kind: "moving" };

@@ -11,16 +11,17 @@
  *
  * A deployment tries the new version in one slot first (trial.ts). No slot is touched before
  * the nodes have unpacked the new image and bundles (prefetch.ts).
- * No task is stopped for a successor that no node could run (replaceable.ts).
+ * No task is stopped for a successor that no node could run (replaceable.ts), or at the cost of a
+ * majority (majority.ts). A slot that is tied to a down node follows later (stranded.ts).
  *
  * Invariants:
  *   O9. At most `parallelism` slots are being updated or are in the delay that follows. A slot that
- *       failed under `continue` blocks no other slot. Blue-green removes no capacity, so it has no
- *       such limit.
+ *       failed under `continue` does not count. Blue-green removes no capacity, so it has no such
+ *       limit.
  *   O10. When more slots have failed than the ratio allows, the failure action is taken before any
  *        further slot is touched. A rollback is never rolled back.
  *   O11. `completed` is written only when every slot has served for the monitor period,
- *        or has failed within the ratio.
+ *        has failed within the ratio, or is stranded.
  *   O16. Traffic switches only to a set whose slots have all settled or failed within the ratio,
  *        and never to a set with no task in rotation.
  */
@@ -40,6 +41,7 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isPreviousUnproven } from "../deployments/changes.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
+import { findMajorityMargin, type MajorityMargin } from "./majority.ts";
 import { selectReplaceable } from "./replaceable.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 import { decideTrial } from "./trial.ts";
@@ -146,7 +148,7 @@ function begin(
   service: Service,
   slots: readonly SlotProgress[],
 ): ControllerDecision {
-  const status: UpdateStatus = { state: "updating", startedAt: 0, message: "update in progress" };
+  const status = buildStartStatus(service);
   if (isTrialOpen(service.trial)) return { commands: [setStatus(service, status)] };
   if (slots.length === 0) return finish(context, service, slots);
   const isStale = slots.some(({ phase }) => phase.kind === "stale");
@@ -157,6 +159,15 @@ function begin(
   // If the blue-green cutover happens immediately, its command already sets the update's status.
   if (decided.commands.some(({ kind }) => kind === "set-update-status")) return decided;
   return { ...decided, commands: [setStatus(service, status), ...decided.commands] };
+}
+
+/** An update that is resumed for a late slot keeps `completedAt` (update-config.ts). */
+function buildStartStatus(service: Service): UpdateStatus {
+  const { completedAt } = service.updateStatus ?? {};
+  const start = { ...keepStart(service), startedAt: 0, ...(completedAt && { completedAt }) };
+  return isRollback(service)
+    ? { ...start, state: "rollback_started", message: "rollback in progress" }
+    : { ...start, state: "updating", message: "update in progress" };
 }
 
 /** Replaces as many stale slots as `parallelism` leaves room for (O9), up to `limit`. */
@@ -183,15 +194,31 @@ function replaceStale(
   const stale = slots.filter(({ phase }) => phase.kind === "stale").map(({ state }) => state);
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
-  const { states, stuck } = selectReplaceable(context, service, stale, Math.min(free, limit));
-  again = earlierDeadline(again, stuck?.again);
-  if (stuck !== undefined && stuck.again === undefined && states.length === 0 && busy === 0) {
+  const margin = findMajorityMargin(context.view, service, context.now);
+  const room = { limit: Math.min(free, limit), margin };
+  const { states, stuck } = selectReplaceable(context, service, stale, room);
+  again = earlierDeadline(earlierDeadline(again, stuck?.again), margin?.again);
+
+  const isIdle = states.length === 0 && busy === 0;
+  if (isIdle && stuck !== undefined && stuck.again === undefined) {
     const reason = stuck.reason.slice(0, SHORT_TEXT_MAX);
     return { commands: [stopUpdate(context, service, stuck.task, { reason, cause: "successor" })] };
   }
 
+  // A failure that was tolerated now keeps the other slots from going on, and no wait helps.
+  const { phase } = slots.find((slot) => isFailedMember(slot, margin)) ?? {};
+  if (isIdle && room.limit > 0 && phase?.kind === "failed") {
+    const why = explainUpdateFailure(phase.task);
+    return { commands: [stopUpdate(context, service, phase.task, why)] };
+  }
+
   const commands = replaceSlots(context, service, states);
   return again === undefined ? { commands } : { commands, again };
+}
+
+function isFailedMember({ state, phase }: SlotProgress, margin?: MajorityMargin): boolean {
+  const isHeld = margin?.spare === 0 && margin.again === undefined;
+  return isHeld && phase.kind === "failed" && margin.down.includes(state);
 }
 
 /**
