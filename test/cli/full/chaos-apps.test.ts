@@ -2,6 +2,8 @@
  * `skein chaos` passes a correct app, fails planted bugs, and keeps data.
  * `SKEIN_CHAOS_RUNS` is the number of runs on the correct app.
  */
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ChaosReport } from "@skein/cli/library/declarations";
 import { expect } from "chai";
@@ -18,7 +20,11 @@ describe("skein chaos on whole apps", function () {
   beforeEach(() => {
     cluster = new LocalCluster("chaos");
   });
-  afterEach(() => cluster.down());
+  const directories: string[] = [];
+  afterEach(async () => {
+    await cluster.down();
+    for (const path of directories.splice(0)) rmSync(path, { recursive: true });
+  });
 
   async function deploy(BUG: string, DB_REPLICAS: string): Promise<void> {
     const env = { BUG, DB_REPLICAS, WEB_PORT: `${await findFreePort()}` };
@@ -70,6 +76,27 @@ describe("skein chaos on whole apps", function () {
       expect(out).to.match(/Cause: shop_web crashed .*Error: lost the database/);
       expect(code, out).to.equal(expected);
     }
+  });
+
+  it("hits the primary of replicas with volumes, and awaits the failover", async function () {
+    needContainerNetworks(this);
+    await cluster.up(3, 0);
+    const shared = mkdtempSync(join(tmpdir(), "skein-lease-"));
+    directories.push(shared);
+    chmodSync(shared, 0o777);
+    const member = join(REPOSITORY, "test/fixtures/chaos/member.mjs");
+    const flags = ["--replicas=3", "--replicas-max-per-node=1", "--mount=src=data,dst=/mnt"];
+    const bind = `--mount=type=bind,src=${shared},dst=/srv`;
+    await cluster.skein("run", "--name=db", ...flags, bind, "--", "node", member, "/srv/lease");
+
+    const check = `--check=test $(($(date +%s) - $(stat -c %Y ${shared}/lease))) -le 2`;
+    const { out, err } = await cluster.attempt("chaos", "db", "--json", "--only=kill-node", check);
+    const { faults, passed }: ChaosReport = JSON.parse(out || err);
+    expect(passed, out).to.equal(true);
+    expect(new Set(faults.map(({ target }) => target)).size).to.equal(3);
+    // Had the fault ended first, the cause would be the replica that waits for its node.
+    const failovers = faults.filter(({ outageMs = 0, cause }) => outageMs > 15_000 && !cause);
+    expect(failovers, out).to.not.deep.equal([]);
   });
 
   it("keeps the data in an image's VOLUME, also beside the tested service", async function () {

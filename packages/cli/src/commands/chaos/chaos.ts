@@ -151,7 +151,7 @@ function selectFaults(
   what: string,
 ): readonly Fault[] {
   const selected = all.filter((fault) =>
-    [undefined, fault.kind, formatFault(fault)].includes(only),
+    [undefined, fault.kind, formatFault(fault), `${fault.kind}:${fault.replica}`].includes(only),
   );
   if (selected.length > 0) return selected;
   const names = [...new Set(all.map(formatFault))];

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { decideOutcome, isTrafficSteady, type Trial } from "./outcome.ts";
+import { decideOutcome, isTrafficSteady, mayEndInTime, type Trial } from "./outcome.ts";
 import type { ChaosTask, Fault } from "./plan.ts";
 import { buildTrial, CRASH, parseTraffic, STRICT } from "./testing.ts";
 
@@ -28,6 +28,12 @@ describe("the outcome of a fault", () => {
       });
     });
   }
+
+  it("is open while an outage is younger than the limit, however late it began", () => {
+    const texts = ["..........", "........xx", "..xxxxxxxx", "xx........"];
+    const open = texts.filter((text) => mayEndInTime(parseTraffic(text), 3000));
+    expect(open).to.deep.equal(["........xx"]);
+  });
 
   it("allows any outage without a limit", () => {
     expect(decideOutcome(buildTrial("xxxxxxxxx"), STRICT).passed).to.equal(true);

@@ -81,6 +81,12 @@ export function isTrafficSteady(traffic: Traffic, since: number): boolean {
   return traffic.now - from >= STEADY_MS && good.length >= STEADY_SAMPLES;
 }
 
+/** Whether the app is in an outage that may still end within `limitMs`. */
+export function mayEndInTime(traffic: Traffic, limitMs: number): boolean {
+  const last = listOutages(traffic).at(-1);
+  return last !== undefined && last.to - last.from <= limitMs && !isTrafficSteady(traffic, last.to);
+}
+
 export function decideOutcome(trial: Trial, tolerance: Tolerance): FaultOutcome {
   const { traffic, isRecovered, exits } = trial;
   const { outageMsMax = Infinity, allowsCrashes } = tolerance;

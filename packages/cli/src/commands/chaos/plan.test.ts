@@ -49,6 +49,26 @@ describe("the plan of skein chaos", () => {
     );
   });
 
+  it("hits each replica that has a volume, and each of their nodes once", () => {
+    const tasks = ["w2", "w1", "w1"].map((on, at) => task(`db.${at + 1}`, on, { volume: "data" }));
+    const targets = listFaults(["db"], tasks).flatMap((fault) => {
+      const planned = planFault(fault, { nodes: WORKERS, tasks });
+      return planned.ok ? `${fault.kind}:${planned.value.target}` : [];
+    });
+    expect(targets.join(" ")).to.equal(
+      "kill-task:db.1 kill-task:db.2 kill-task:db.3 kill-node:w2 kill-node:w1 " +
+        "freeze-node:w2 freeze-node:w1 cut-node:w2 cut-node:w1 restart:db",
+    );
+  });
+
+  it("skips a replica that is unsafe to hit, and takes no other in its place", () => {
+    const tasks = [task("db.1", "w1"), task("db.2", "box")];
+    const fault = { kind: "kill-node", service: "db", replica: "db.2" } as const;
+    expect(planFault(fault, { nodes: WORKERS, tasks })).to.nested.include({
+      "error.cause": "box runs a standalone container",
+    });
+  });
+
   it("repeats a fault on another node", () => {
     const view = { nodes: WORKERS, tasks: [WEB, task("web.2", "w2")] };
     expect(planFault({ kind: "freeze-node", service: "web" }, view, "w1")).to.nested.include({

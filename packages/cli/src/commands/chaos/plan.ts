@@ -10,6 +10,8 @@ export interface Fault {
   readonly kind: "kill-task" | (typeof NODE_FAULTS)[number] | "kill-leader" | "restart";
   /** Empty for the leader. */
   readonly service: string;
+  /** The name of the task to hit. Absent if any will do. */
+  readonly replica?: string;
 }
 
 export interface PlannedFault extends Fault {
@@ -59,24 +61,39 @@ export interface ChaosTask {
   readonly risk?: Hazard | undefined;
 }
 
-/** A lasting connection hangs only if its own replica freezes, so two replicas freeze in turn. */
 export function listFaults(
   services: readonly string[],
   tasks: readonly ChaosTask[],
 ): readonly Fault[] {
-  const forEachService = (kind: Fault["kind"]) => services.map((service) => ({ kind, service }));
-  const hasReplicas = (fault: Fault) =>
-    tasks.filter(({ service }) => service === fault.service).length > 1;
   return [
-    ...forEachService("kill-task"),
-    ...forEachService("kill-node"),
-    ...forEachService("freeze-node").flatMap((fault) =>
-      hasReplicas(fault) ? [fault, fault] : fault,
+    ...(["kill-task", ...NODE_FAULTS] as const).flatMap((kind) =>
+      services.flatMap((service) => repeatForReplicas({ kind, service }, tasks)),
     ),
-    ...forEachService("cut-node"),
     { kind: "kill-leader", service: "" },
-    ...forEachService("restart"),
+    ...services.map((service) => ({ kind: "restart", service }) as const),
   ];
+}
+
+function repeatForReplicas(fault: Fault, all: readonly ChaosTask[]): readonly Fault[] {
+  const own = all.filter(({ service }) => service === fault.service);
+
+  // Only the app knows which one is its primary, and that changes only when it is hit.
+  const members = own.filter((task) => isMember(task, all));
+  const byTarget = new Map(
+    members.map(({ name, node }) => [isNodeFault(fault) ? node : name, name]),
+  );
+  if (byTarget.size > 0)
+    return [...byTarget.values()].sort().map((replica) => ({ ...fault, replica }));
+
+  // A lasting connection hangs only if its own replica freezes, so two replicas freeze in turn.
+  return fault.kind === "freeze-node" && own.length > 1 ? [fault, fault] : [fault];
+}
+
+/** True for one of several replicas with a volume, among which the app may fail over by itself. */
+export function isMember(task: ChaosTask, all: readonly ChaosTask[]): boolean {
+  const isSibling = ({ service, name }: ChaosTask) =>
+    service === task.service && name !== task.name;
+  return task.volume !== undefined && all.some(isSibling);
 }
 
 export function formatFault({ kind, service }: Fault): string {
@@ -105,7 +122,7 @@ export function planFault(
     .sort((a, b) => weighHarm(a, view) - weighHarm(b, view) || isRepeat(a) - isRepeat(b));
   if (best) return ok(best);
 
-  const cause = `${fault.service || "the leader"} is not running`;
+  const cause = `${fault.replica ?? (fault.service || "the leader")} is not running`;
   return fail(hazards[0] ?? { cause, remedy: "Start it, unless it is meant to end." });
 }
 
@@ -120,7 +137,9 @@ function weighHarm(fault: PlannedFault, { tasks }: ChaosView): number {
 function listCandidates(fault: Fault, { nodes, tasks }: ChaosView): readonly PlannedFault[] {
   const own = tasks.filter(({ service }) => service === fault.service);
   // After a blue-green update, the older task of a slot gets no requests.
-  const serving = own.filter((task) => task === own.findLast(({ name }) => name === task.name));
+  const serving = own
+    .filter((task) => task === own.findLast(({ name }) => name === task.name))
+    .filter(({ name }) => name === (fault.replica ?? name));
   const aim = (target: string, hit: readonly ChaosTask[]) => ({ ...fault, target, tasks: hit });
   const listTasksOn = (name: string) => tasks.filter(({ node }) => node === name);
   switch (fault.kind) {

@@ -8,12 +8,13 @@ import { pollCluster, withFault } from "./inject.ts";
 import {
   describeCrashes,
   isTrafficSteady,
+  mayEndInTime,
   STEADY_MS,
   STEADY_SAMPLES,
   type Tolerance,
   type Trial,
 } from "./outcome.ts";
-import { type ChaosView, isNodeFault, type PlannedFault } from "./plan.ts";
+import { type ChaosView, isMember, isNodeFault, type PlannedFault } from "./plan.ts";
 import { CHECK_TIMEOUT_MS, type Probe, withProbe } from "./probe.ts";
 import type { ChaosCluster } from "./view.ts";
 
@@ -97,6 +98,8 @@ export async function runTrial(
 
   const observed = await withProbe(app.probe, async (samples) => {
     const readTraffic = () => ({ samples, now: performance.now(), slowMs });
+    // The time that it takes to see that the app works is not the app's.
+    const proofMs = STEADY_MS + STEADY_SAMPLES * (slowMs - SLOW_MARGIN_MS);
     const settle = async (timeoutMs: number, findMore?: FindPending): Promise<boolean> => {
       let since = performance.now();
       const isSettled = async (): Promise<boolean> => {
@@ -104,8 +107,6 @@ export async function runTrial(
         if (pending) since = performance.now();
         return isTrafficSteady(readTraffic(), since);
       };
-      // The time that it takes to see that the app works is not the app's.
-      const proofMs = STEADY_MS + STEADY_SAMPLES * (slowMs - SLOW_MARGIN_MS);
       return pollCluster(app, isSettled, timeoutMs + proofMs);
     };
 
@@ -117,9 +118,13 @@ export async function runTrial(
 
     // A fault that ended sooner than the allowed outage could never exceed it.
     const faultMs = Math.max(FAULT_MS, app.tolerance.outageMsMax ?? 0);
+    const hitsMember = tasks.some((task) => fault.tasks.includes(task) && isMember(task, tasks));
+    const outageMs = app.tolerance.outageMsMax ?? (hitsMember ? app.timeoutMs : 0);
     const hasFailedOver = await duringFault(async () => {
       const since = performance.now();
       await settle(faultMs, expectNode(fault, "down"));
+      // An outage may begin late. Undoing the fault must not pass for the app's own failover.
+      await pollCluster(app, () => !mayEndInTime(readTraffic(), outageMs), outageMs + proofMs);
       return isTrafficSteady(readTraffic(), since);
     });
     const pendingInFault = pending;
