@@ -9,6 +9,7 @@ import { findNodeFault } from "../../leader/volumes/sets/rows.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { buildVolumeList } from "../volumes/listing.ts";
+import { canMoveCopy } from "../volumes/set-status/commands.ts";
 import { explainUnavailableSet } from "../volumes/set-status/recovery.ts";
 import type { DrainContext } from "./context.ts";
 
@@ -74,7 +75,8 @@ function describeStayingCopy(
     return { kind: "volume", effect: "none", text };
   }
 
-  const move = `skein volume move --from ${nodeName(node)} ${volume}`;
+  const isMovable = canMoveCopy(view, { name: volume, nodeId: node.id });
+  const move = isMovable ? `skein volume move --from ${nodeName(node)} ${volume}` : "skein status";
   const set = findSetOfCopy(view, volume, node.id);
   const [why, remedy = move] = explainStay(view, node, set).split("\nRun: ");
   const text = `volume ${volume} stays, and ${neededBy.join(", ")} cannot run without it: ${why}`;

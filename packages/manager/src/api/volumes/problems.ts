@@ -18,6 +18,7 @@ import {
   listOwnCopies,
 } from "../../store/volumes/copies.ts";
 import { isPinnedToVolumes, overlapsOnVolumes } from "../../store/volumes/policy.ts";
+import { canMoveCopy, explainRefusedPromotion } from "./set-status/commands.ts";
 import { listSetRecoveries } from "./set-status/recovery.ts";
 import { describeOverlap, explainSeveralCopies, groupByVolume } from "./warnings.ts";
 
@@ -48,9 +49,17 @@ export function findVolumeProblem(
   // No move of a volume brings back a bind source.
   if (bind && isUnavailable(bind)) return describeBindWait(view, task, bind);
   if (!away || !hasErrorCode(task.status, "volume-unavailable")) return undefined;
+  return describeVolumeWait(view, task, copies);
+}
+
+/** The copies are there, but the task cannot run beside them. */
+function describeVolumeWait(view: ClusterView, task: Task, copies: readonly VolumeCopy[]): Advice {
+  const problem = `${taskName(task)} is pending: ${task.status.error}`;
+  const copy = copies.find((one) => canMoveCopy(view, one));
+  if (copy === undefined) return { problem, remedy: `skein explain ${task.serviceName}` };
   return {
-    problem: `${taskName(task)} is pending: ${task.status.error}`,
-    remedy: `skein volume move --from ${referToNode(view, away)} ${away.name} NODE`,
+    problem,
+    remedy: `skein volume move --from ${referToNode(view, copy)} ${copy.name} NODE`,
   };
 }
 
@@ -94,22 +103,28 @@ function describeUnavailable(
   const recoveries = (set ? listSetRecoveries(view, set, wall) : [])
     .map(({ command, source }) => `use ${source}: ${command}, or `)
     .join("");
+  const refusal = set && explainRefusedPromotion(view, set);
+  const note = refusal ? `; its standby cannot be promoted: ${refusal}` : "";
+  const waits = `${taskName(task)} waits for`;
   const forget = `without that data: ${forgetCommand(view, copy)}`;
   if (state === undefined) {
     return {
-      problem: `${taskName(task)} waits for volume ${name}, whose node ${holder} was removed`,
+      problem: `${waits} volume ${name}, whose node ${holder} was removed${note}`,
       remedy: `${recoveries}skein volume restore --node NODE ${name} FILE, or start ${forget}`,
     };
   }
   if (state !== "ready") {
     return {
-      problem: `${taskName(task)} waits for ${holder}, which is down and has its volume ${name}`,
+      problem: `${waits} ${holder}, which is down and has its volume ${name}${note}`,
       remedy: `bring ${holder} back, or ${recoveries}start elsewhere ${forget}`,
     };
   }
-  const restore = `${recoveries}skein volume restore ${name} FILE`;
+  const missing = `volume ${name}, whose directory is missing on ${holder}`;
+  const isOneOfSeveral = listCopies(view, name).filter(isCopyWanted).length > 1;
+  const flag = isOneOfSeveral ? `--node ${referToNode(view, copy)} ` : "";
+  const restore = `${recoveries}skein volume restore ${flag}${name} FILE`;
   return {
-    problem: `${taskName(task)} needs volume ${name}, whose directory is missing on ${holder}`,
+    problem: `${taskName(task)} needs ${missing}${note}`,
     remedy: `mount its disk again, or ${restore}, or start ${forget}`,
   };
 }

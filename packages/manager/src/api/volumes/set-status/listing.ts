@@ -8,7 +8,8 @@ import { patchRow } from "../../../leader/volumes/sets/rows.ts";
 import { findStandIn, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
-import { explainUnavailableSet, listSetRecoveries, needsNodeOff } from "./recovery.ts";
+import { needsNodeOff } from "./commands.ts";
+import { explainUnavailableSet, listSetRecoveries } from "./recovery.ts";
 
 export function describeVolumeSet(
   view: ClusterView,

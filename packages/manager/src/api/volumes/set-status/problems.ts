@@ -16,7 +16,8 @@ import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
 import { formatShortDuration } from "../../explain/traffic.ts";
 import { explainIneffectiveLabels } from "../snapshot-rules.ts";
-import { explainUnavailableSet, referToSet } from "./recovery.ts";
+import { offerCancel, offerDiscard, offerPromotion, offerSnapshot } from "./commands.ts";
+import { explainUnavailableSet } from "./recovery.ts";
 
 /** A snapshot is overdue this long after its time. */
 const SNAPSHOT_GRACE_MS = 600_000;
@@ -69,6 +70,12 @@ function toProblems(issue: Issue, noun: string, name: string): readonly ClusterP
   return [{ ...classifyProblem(kind, name), object: `${noun} ${name}`, problem, remedy }];
 }
 
+/** Joins the sentences whose command is offered. Without any, the listing shows the obstacle. */
+function formatOffers(...offers: (readonly [lead: string, command: string | undefined])[]): string {
+  const sentences = offers.flatMap(([lead, command]) => (command ? `${lead}: ${command}` : []));
+  return sentences.join(". ") || "skein volume ls";
+}
+
 /** An earlier release stored the label without checking it. */
 function findLabelIssue(view: ClusterView, { spec }: Service): Issue {
   const text = spec.labels["skein.snapshot.schedule"];
@@ -92,10 +99,11 @@ function findSnapshotIssue({ view, wall, set }: Context): Issue {
     takenAt === undefined
       ? "it has no snapshot yet"
       : `its last snapshot is ${formatShortDuration(wall - takenAt)} old`;
-  const retry = `skein volume snapshot ${referToSet(view, set, "--node")}`;
   if (set.snapshotFailure !== undefined) {
     const [cause, ...advice] = set.snapshotFailure.error.split("\n");
-    const remedy = [...advice, `It tries again by itself. To try now: ${retry}`].join(" ");
+    const retry = offerSnapshot(view, set);
+    const now = retry === undefined ? [] : [`To try now: ${retry}`];
+    const remedy = [...advice, "It tries again by itself.", ...now].join(" ");
     return ["snapshot-failed", `${last}, and the latest attempt failed: ${cause}`, remedy];
   }
   const graceMs = set.captures?.jobId ? RUNNING_SNAPSHOT_GRACE_MS : SNAPSHOT_GRACE_MS;
@@ -108,7 +116,8 @@ function findSnapshotIssue({ view, wall, set }: Context): Issue {
     return since < (lastCronTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;
   });
   if (!isOverdue || set.operation !== undefined) return undefined;
-  return ["snapshot-overdue", `${last}, although one is due by its schedule`, retry];
+  const remedy = offerSnapshot(view, set) ?? "skein volume ls";
+  return ["snapshot-overdue", `${last}, although one is due by its schedule`, remedy];
 }
 
 /** A snapshot has the time of its node, which may be behind the leader's. */
@@ -144,21 +153,23 @@ function findStandbyIssue({ view, set }: Context): Issue {
 function findOlderDisk({ view, set }: Context): Issue {
   const copy = set.retired.find(({ isNewer, discard }) => isNewer && !discard);
   if (copy === undefined) return undefined;
-  const flag = `--copy ${copy.id.slice(0, 12)}`;
   return [
     "volume-outdated",
     `its disk went back in time, and the retired standby on ${copy.nodeName} has newer data`,
-    `to use that data: skein volume promote ${flag} ${referToSet(view, set, "--from")}. ` +
-      `To give it up: skein volume discard ${flag} ${set.volumes[0]}`,
+    formatOffers(
+      ["to use that data", offerPromotion(view, set, copy.id)],
+      ["To give it up", offerDiscard(view, set, copy.id)],
+    ),
   ];
 }
 
 function findMismatch({ view, set }: Context): Issue {
   const warning = set.captures?.warning;
-  const remedy =
-    "check the disks of both nodes. Earlier snapshots may have the damage, so take a new one: " +
-    `skein volume snapshot ${referToSet(view, set, "--node")}`;
-  return warning && ["snapshot-mismatch", warning.error.replaceAll("\n", " "), remedy];
+  if (warning === undefined) return undefined;
+  const retry = offerSnapshot(view, set);
+  const advice = retry === undefined ? "" : `, so take a new one: ${retry}`;
+  const remedy = `check the disks of both nodes. Earlier snapshots may have the damage${advice}`;
+  return ["snapshot-mismatch", warning.error.replaceAll("\n", " "), remedy];
 }
 
 function findOperationIssue({ view, wall, set }: Context): Issue {
@@ -167,7 +178,9 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
     if (last?.error === undefined || last.isCancelled) return undefined;
     if (wall - last.endedAt > FAILED_OPERATION_SHOWN_MS) return undefined;
     const [cause, ...advice] = last.error.split("\n");
-    const remedy = advice.join(" ") || `skein timeline ${set.volumes[0]}`;
+    // The planner may refuse by now what the error advised.
+    const current = advice.filter((line) => !line.includes("skein volume promote"));
+    const remedy = current.join(" ") || `skein timeline ${set.volumes[0]}`;
     return [
       "volume-operation-failed",
       `its ${OPERATION_NOUNS[last.kind]} failed: ${cause}`,
@@ -183,11 +196,11 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
   if (!awaitsMigration && wall - startedAt < OPERATION_GRACE_MS) return undefined;
 
   const since = formatShortDuration(wall - startedAt);
+  const cancel = offerCancel(view, set);
   return [
     "volume-operation-stuck",
     `its ${OPERATION_NOUNS[kind]} began ${since} ago, and ${why.replaceAll("\n", " ")}`,
-    "it continues by itself once that is resolved. To give up: " +
-      `skein volume move --cancel ${referToSet(view, set, "--from")}`,
+    `it continues by itself once that is resolved${cancel ? `. To give up: ${cancel}` : ""}`,
   ];
 }
 
@@ -198,7 +211,7 @@ function findRetiredIssue({ view, wall, set }: Context, copy: RetiredCopy): Issu
   if (node?.status.state !== "ready" || mayBeNeeded) return undefined;
   const id = copy.id.slice(0, 12);
   const where = `its retired copy ${id} on ${describePlace(view, copy).node}`;
-  const remedy = `if you no longer need it: skein volume discard ${set.volumes[0]} --copy ${id}`;
+  const remedy = formatOffers(["if you no longer need it", offerDiscard(view, set, copy.id)]);
   if (copy.discardFailure !== undefined) {
     return ["retired-copy", `${where} was not deleted: ${copy.discardFailure.error}`, remedy];
   }

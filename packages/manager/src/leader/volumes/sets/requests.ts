@@ -56,6 +56,8 @@ export interface SetSelector {
 export interface SetRefusal {
   readonly status: 400 | 404 | 409;
   readonly message: string;
+  /** The copy whose node cannot take the set. */
+  readonly target?: Standby;
 }
 
 export interface SetPlan {
@@ -266,9 +268,12 @@ export function beginMove(
   const { view, newId } = context;
   const { owner, standby, volumes } = set;
   const fault = findOwnerFault(view, set);
-  const canPromote = standby?.snapshot ?? findStandIn(view, set);
-  const remedy = canPromote ? `\nRun: skein volume promote ${volumes[0]}` : "";
-  if (fault !== undefined) return refuse(`volume ${volumes[0]} cannot move: ${fault}${remedy}`);
+  if (fault !== undefined) {
+    const [name = ""] = volumes;
+    const canPromote = planPromote(context, { name, nodeId: owner?.nodeId }).ok;
+    const remedy = canPromote ? `\nRun: skein volume promote ${name}` : "";
+    return refuse(`volume ${name} cannot move: ${fault}${remedy}`);
+  }
   if (options.to === owner?.nodeId)
     return refuse(`volume ${volumes[0]} is already on ${owner?.nodeName}`);
   const immovable = explainImmovable(listSetServices(view, set));
@@ -392,7 +397,9 @@ export function planPromote(
   if (!holder.ok) return holder;
   const target = holder.value;
   const node = findTarget(context, set, { to: target.nodeId }, true);
-  const refusal = checkRetired(set) ?? (node.ok ? checkTakeover(context.view, set, target) : node);
+  const refusal =
+    checkRetired(set) ??
+    (node.ok ? checkTakeover(context.view, set, target) : fail({ ...node.error, target }));
   if (refusal !== undefined) return refusal;
   const retired = set.retired.map((copy) =>
     copy.id === target.id ? patchRow(copy, { discard: undefined }) : copy,
