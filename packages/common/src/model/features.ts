@@ -134,6 +134,8 @@ export const FEATURES = {
 
   /** Deployments are judged by their site, and supervised through rollbacks and other commands. */
   siteEvidence: 17,
+  /** An operation's `isOwnerSilent`, and a retired copy's `hasLostWrites`. */
+  lostWrites: 17,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -61,6 +61,7 @@ export const PROBLEM_SEVERITIES = {
   "volume-operation-failed": "warning",
   "volume-operation-stuck": "warning",
   "retired-copy": "warning",
+  "volume-writes-lost": "warning",
   "certificate-unusable": "critical",
   "certificate-not-issued": "critical",
   "certificate-not-renewed": "warning",

@@ -68,6 +68,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "volume-operation-failed": "An operation on * failed",
   "volume-operation-stuck": "An operation on * is stuck",
   "retired-copy": "A retired copy of * takes up room",
+  "volume-writes-lost": "A retired copy of * has lost writes",
   "route-not-served": "An old node does not serve *",
   "authentication-unavailable": "* cannot check passwords",
   "certificate-not-issued": "* has no certificate",

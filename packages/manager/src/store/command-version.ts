@@ -94,6 +94,13 @@ function usesSiteEvidence(command: Command): boolean {
   return isMarked || (baseline ?? revision?.started ?? revision?.rolledBackTo) !== undefined;
 }
 
+function usesLostWrites(command: Command): boolean {
+  if (command.kind !== "write-volume-sets") return false;
+  return command.sets.some(
+    ({ row }) => row?.operation?.isOwnerSilent ?? row?.retired.some((copy) => copy.hasLostWrites),
+  );
+}
+
 /** Fields added after the first version, with the feature that added each, in any order. */
 const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["ipv6", networkField(({ ipv6 }) => ipv6 === true)],
@@ -120,6 +127,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["releaseOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
   ["releaseOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
+  ["lostWrites", usesLostWrites],
   ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],
   ["eviction", (command) => command.kind === "change-images" && "isTransient" in command.change],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],

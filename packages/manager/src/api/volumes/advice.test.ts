@@ -84,6 +84,10 @@ const TROUBLES: Record<string, Step> = {
     replace(it);
     it.work().pass(8 * DAY);
   },
+  "the standby was promoted": (it) => {
+    it.ask(plans.planPromote(it.context, OWN));
+    it.work();
+  },
   "the volume is split": (it) => it.put("w3", "data"),
   "updates overlap": (it) =>
     it.change("db", { update: { ...UPDATE_DEFAULTS, order: "start-first" } }),
@@ -125,8 +129,9 @@ function findRefusal(cluster: SetCluster, command: string): string | undefined {
     move: () => plans.planMove(context, selector),
     promote: () => plans.planPromote(context, selector, { copyId }),
     snapshot: () => plans.planSnapshot(context, selector),
-    // A file is restored by the command line and the node.
+    // A file is saved and restored by the command line and the node.
     restore: () => (read("at") ? plans.planRestore(context, selector, { source }) : undefined),
+    backup: () => undefined,
     ls: () => undefined,
   };
   if (verb === "forget") {
@@ -191,7 +196,7 @@ describe("the advice about volumes", () => {
       /^(volume|snapshot|standby|retired|offsite)-/.test(kind),
     );
     expect(all.filter((kind) => !kinds.has(kind))).to.have.members(OF_NODES);
-    const offered = ["discard", "forget", "ls", "move", "promote", "restore", "snapshot"];
+    const offered = ["backup", "discard", "forget", "ls", "move", "promote", "restore", "snapshot"];
     expect([...verbs]).to.have.members(offered);
   });
 });

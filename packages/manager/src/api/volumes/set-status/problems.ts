@@ -50,6 +50,7 @@ export function findSetProblems(
     const context = { view, wall, set };
     const issues = [
       findOlderDisk(context),
+      findLostWrites(context),
       findOperationIssue(context),
       findSnapshotIssue(context),
       findStandbyIssue(context),
@@ -161,6 +162,24 @@ function findOlderDisk({ view, set }: Context): Issue {
       ["To give it up", offerDiscard(view, set, copy.id)],
     ),
   ];
+}
+
+function findLostWrites({ view, set }: Context): Issue {
+  const copy = set.retired.findLast(({ hasLostWrites, discard }) => hasLostWrites && !discard);
+  if (copy === undefined) return undefined;
+  const id = copy.id.slice(0, 12);
+  const { node, nodeState } = describePlace(view, copy);
+  const problem = `its retired copy ${id} on ${node} may have writes that a promotion lost`;
+  if (nodeState !== "ready") {
+    return ["volume-writes-lost", problem, `to get at them, bring ${node} back`];
+  }
+
+  const remedy = formatOffers(
+    ["to save its files", `skein volume backup --copy ${id} ${copy.volumes[0]?.name} FILE`],
+    ["To use it in place of the present files", offerPromotion(view, set, copy.id)],
+    ["Once you no longer need it", offerDiscard(view, set, copy.id)],
+  );
+  return ["volume-writes-lost", problem, remedy];
 }
 
 function findMismatch({ view, set }: Context): Issue {

@@ -1,6 +1,7 @@
 import { nodeId } from "@skein/common/ids";
 import type { VolumeOperation } from "@skein/common/model/volume-set";
 import { expect } from "chai";
+import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listAssignments } from "../../dispatcher/assignments.ts";
 import { JOB, mounting, on } from "../cluster.testing.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.testing.ts";
@@ -228,7 +229,10 @@ describe("a promotion", () => {
   const fences: Record<string, (cluster: SetCluster) => void> = {
     "the user says that the node is off": (one) =>
       one.ask(planPromote(one.context, DATA, { isOwnerOff: true })),
-    "the owner returns and confirms": (one) => one.up("w1"),
+    "the owner returns without its directory": (one) => {
+      one.up("w1");
+      one.lose("w1", "data");
+    },
     "the owner is removed": (one) => one.removeNode("w1"),
   };
   for (const [name, fence] of Object.entries(fences)) {
@@ -242,10 +246,47 @@ describe("a promotion", () => {
         nodeId: "w2",
         "status.state": "running",
       });
-      const kept = cluster.view.nodes.get(nodeId("w1")) ? ["w1"] : [];
+      const kept = cluster.view.nodes.get(nodeId("w1"))?.status.state === "down" ? ["w1"] : [];
       expect(cluster.set().retired.map((copy) => copy.nodeId)).to.deep.equal(kept);
     });
   }
+
+  for (const phase of ["fencing", "sealing"]) {
+    it(`stops if the owner returns in ${phase}, and goes through when repeated (S10)`, () => {
+      const cluster = promoting(withStandby());
+      const { directories } = cluster.set();
+      const options = { isOwnerOff: phase === "sealing" };
+      cluster.ask(planPromote(cluster.context, DATA, options));
+      expect(cluster.phase()).to.equal(phase);
+
+      cluster.up("w1");
+      expect(cluster.work().describe("db").at(-1)).to.equal("db.1 w1 running");
+      expect(cluster.set()).to.deep.include({ directories, retired: [] });
+      expect(cluster.set().lastOperation?.error).to.match(/w1 is back.*repeat the command/s);
+
+      expect(cluster.ask(planPromote(cluster.context, DATA, options))).to.equal(undefined);
+      expect(cluster.work().where("db")).to.equal("w2");
+    });
+  }
+
+  it("leaves a problem until the copy with the lost writes is discarded", () => {
+    const cluster = promoting(withStandby());
+    const listLosses = () =>
+      findSetProblems(cluster.view, [], cluster.context.wall)
+        .filter(({ kind }) => kind === "volume-writes-lost")
+        .map(({ remedy }) => remedy);
+    cluster.ask(planPromote(cluster.context, DATA, { isOwnerOff: true }));
+    const id = cluster.work().set().retired[0]?.id ?? "";
+    expect(listLosses()).to.deep.equal(["to get at them, bring w1 back"]);
+
+    cluster.up("w1");
+    cluster.work().ask(planMove(cluster.context, DATA, { to: nodeId("w3") }));
+    cluster.work();
+    expect(listLosses().join()).to.include(`skein volume discard data --copy ${id}`);
+
+    cluster.ask(planDiscard(cluster.context, DATA, id));
+    expect(listLosses()).to.deep.equal([]);
+  });
 
   it("waits for a singleton's lease", () => {
     const { process } = mounting("db", "data").task;

@@ -5,6 +5,8 @@
  *   S8. The switch follows a fence: the owner has confirmed its lock, or it is not ready and cannot
  *       be running a task, or the user has said that it is off.
  *   S9. A move switches only after a final capture that began under the lock.
+ *   S10. A promotion that began without its owner does not switch once the owner is back with its
+ *        directories.
  */
 import type { Node } from "@skein/common/model/node";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -178,6 +180,12 @@ function stepBeforeSwitch(state: State): OperationStep {
   // S8: the removal was the fence, and tasks may now run on that disk again.
   if (isOwnerRemoved(state) && hasOriginals(state)) {
     return fail(state, `the disk of ${set.owner?.nodeName} has joined again`);
+  }
+
+  // S10: the user gave up the latest writes only because they seemed lost.
+  if (operation.isOwnerSilent && isSetSound(view, set)) {
+    const cause = `node ${set.owner?.nodeName} is back with the newer files, so they stay in use`;
+    return fail(state, `${cause}\nTo go back to the older copy anyway, repeat the command.`);
   }
 
   if (target === undefined) return chooseRestoreTarget(state);

@@ -143,7 +143,8 @@ describe("an older disk", () => {
     expect(cluster.work().set().epoch).to.equal(epoch + 1);
     expect(listProblems(cluster).map(({ kind }) => kind)).to.deep.equal(["volume-outdated"]);
     cluster.ask(planPromote(cluster.context, DATA, { copyId: standby?.id }));
-    expect([cluster.work().where("db"), listProblems(cluster)]).to.deep.equal(["w2", []]);
+    expect(cluster.work().where("db")).to.equal("w2");
+    expect(listProblems(cluster).map(({ kind }) => kind)).to.deep.equal(["volume-writes-lost"]);
   });
 
   it("is looked for once after a quick reboot, and not after a new session", () => {

@@ -25,6 +25,7 @@ import {
   createAttempts,
   createSet,
   findNodeFault,
+  isPlaceReady,
   patchRow,
   removeSet,
   requestBackup,
@@ -409,8 +410,17 @@ export function planPromote(
     phase: "fencing",
     target,
     ...(options.isOwnerOff && { isOwnerOff: true as const }),
+    ...markSilentOwner(context.view, set),
   } as const;
   return toPlan(beginOperation(context, { ...set, retired }, start));
+}
+
+function markSilentOwner(
+  view: ClusterView,
+  { owner }: VolumeSet,
+): Pick<VolumeOperation, "isOwnerSilent"> {
+  const isSilent = owner !== undefined && !isPlaceReady(view, owner);
+  return isSilent && hasFeature(view.cluster, "lostWrites") ? { isOwnerSilent: true } : {};
 }
 
 /** On another node, the target must not separate the tasks from volumes that are still good. */

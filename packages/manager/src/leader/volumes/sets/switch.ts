@@ -6,6 +6,7 @@
  *   S7. The switch deletes nothing. Every directory that it takes out of use is listed as retired.
  */
 import { compareIds } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type {
@@ -163,6 +164,9 @@ export function planSwitch(
   const directories = [...untouched, ...toDirectories(rows)].sort((a, b) =>
     compareIds(a.name, b.name),
   );
+  const isLossy = operation.kind === "promote" && hasFeature(view.cluster, "lostWrites");
+  const markLoss = (copy: RetiredCopy): RetiredCopy =>
+    isLossy && copy.nodeId === owner?.nodeId ? { ...copy, hasLostWrites: true } : copy;
   let set = takeTarget(before, operation.target?.id);
   // The standby has what the new copy lacks, and the old copy may never be seen again.
   if (operation.kind !== "move" && !isSetSound(view, before))
@@ -175,8 +179,8 @@ export function planSwitch(
     retired: [
       set.retired,
       // `findStandIn` knows it by this ID.
-      listAsRetired(context, set, left, operation.id),
-      listAsRetired(context, before, displaced),
+      listAsRetired(context, set, left, operation.id).map(markLoss),
+      listAsRetired(context, before, displaced).map(markLoss),
     ].flat(),
     drainFailures: undefined,
     operation: patchRow(operation, {
