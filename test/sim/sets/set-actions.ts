@@ -174,7 +174,9 @@ function promoteAfterLoss(operator: Operator, set: VolumeSet, done: Done): void 
   owner.switchOff();
   const switchOn = (): void => {
     const { operation } = sim.history.view.volumeSets.get(set.id) ?? {};
-    if (operation?.isOwnerOff && operation.previous === undefined) {
+    // A standby on the owner's own node needs that node.
+    const needsOwner = operation?.target?.nodeName === owner.name;
+    if (operation?.isOwnerOff && operation.previous === undefined && !needsOwner) {
       sim.world.clock.after(500, switchOn);
       return;
     }
