@@ -206,6 +206,7 @@ function formatProgress({ rollout, rollback }: WatchResult, { job }: ExplainResp
   if (trial && !trial.ended) return formatTrialProgress(trial);
   const detail = reason === undefined ? "" : ` (${reason})`;
   if (cause === "held") return `the update held${detail}`;
+  if (cause === "majority") return `${ready} of ${desired} updated${detail}`;
   const count = `${ready + completed} of ${desired} ${job === undefined ? "running" : "complete"}`;
   if (rollback !== undefined) return `${count}, rolling back${detail}`;
   return `${count}${cause === "updating" ? ", updating" : ""}${detail}`;
