@@ -47,10 +47,17 @@ function reread({ history }: SetWorld, { id }: VolumeSet): VolumeSet {
   return must(history.view.volumeSets.get(id), "the set");
 }
 
+function hasContainer(sim: SetWorld, { owner, volumes }: VolumeSet): boolean {
+  return volumes.some((name) => owner && sim.disk(owner.nodeName).containers.has(name));
+}
+
 /** A day passes, with or without a backup. After it, no node is avoided for its failures. */
 function loseHistory(sim: SetWorld): void {
   const { world, random, destination } = sim;
-  const sets = listSaved(sim).filter(() => random.once(2));
+  // A backup that reads the volumes in place stops at a container, before it checks anything.
+  const sets = listSaved(sim)
+    .filter(() => random.once(2))
+    .filter((set) => set.captures !== undefined || !hasContainer(sim, set));
   for (const { offsite } of sets) destination.damage(offsite?.repository ?? "", random.once(2));
   sim.skip(28 * HOUR_MS);
   world.write(planLabels(sim, random.pick([HOURLY, MONTHLY])));
