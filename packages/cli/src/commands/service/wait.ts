@@ -206,6 +206,7 @@ function formatProgress({ rollout, rollback }: WatchResult, { job }: ExplainResp
   if (trial && !trial.ended) return formatTrialProgress(trial);
   const detail = reason === undefined ? "" : ` (${reason})`;
   if (cause === "held") return `the update held${detail}`;
+  if (cause === "majority") return `${ready} of ${desired} updated${detail}`;
   const count = `${ready + completed} of ${desired} ${job === undefined ? "running" : "complete"}`;
   if (rollback !== undefined) return `${count}, rolling back${detail}`;
   return `${count}${cause === "updating" ? ", updating" : ""}${detail}`;
@@ -222,6 +223,10 @@ async function describeResult(
   // A global service without a node is complete, but the user expects a task.
   if (service.Spec.Mode?.Global && rollout.desired === 0) {
     printNotices(progress, new WaitReasons(name).describe(explained.problems));
+  }
+  if (rollout.warning !== undefined) {
+    const later = "It gets the current version when the node returns.";
+    printNotices(progress, [`Warning: ${name}: ${rollout.warning}.`, later]);
   }
   printNotices(progress, await waitForCertificates(api, service, progress));
   const fallback = await findFallbackHost(api, [service]);
