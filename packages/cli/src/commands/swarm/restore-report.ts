@@ -98,10 +98,13 @@ function describeGaps({ volumes, missingBundles }: RestoreReport): readonly stri
   const absent = gaps
     .filter(({ error }) => error === undefined)
     .map(({ name, node }) => `  ${isBindName(name) ? "bind mount " : ""}${name} (was on ${node})`);
+  // Each replica of a service may have had its own volume of one name.
+  const names = volumes.map(({ name }) => name);
+  const from = new Set(names).size < names.length ? " --from OLD-NODE" : "";
   const remedies = [
     "Their services wait. Join the server that has the files, or run one of these for each:",
-    "  skein volume restore --node NODE NAME FILE",
-    "  skein volume forget NAME    # starts without the data",
+    `  skein volume restore${from} --node NODE NAME FILE`,
+    `  skein volume forget${from} NAME    # starts without the data`,
   ];
   return [
     ...unusable,
