@@ -127,6 +127,17 @@ describe("what is sent to a builder", () => {
     });
   });
 
+  it("names a built image by its tag alone for a service that keeps its image", () => {
+    const deploy = { labels: { "skein.keep-image": "true" } };
+    const tree = { services: { db: { build: ".", deploy }, web: { build: "." } } };
+    const built = `app:latest@sha256:${"0".repeat(64)}`;
+    const images = new Map(["db", "web"].map((service) => [service, built]));
+
+    expect(withBuiltImages({ tree, contents: [] }, images).tree).to.deep.equal({
+      services: { db: { image: "app:latest", deploy }, web: { image: built } },
+    });
+  });
+
   it("builds a service after those whose image it uses, else after its depends_on", () => {
     const services = {
       app: {

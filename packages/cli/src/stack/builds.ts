@@ -7,6 +7,7 @@ import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
 import { peekDockerfile } from "../build/context.ts";
 import type { ImageBuildOptions } from "../build/request.ts";
+import { readLabels } from "./project-paths/uses.ts";
 import type { ResolvedStack, StackEnvironment } from "./resolve.ts";
 
 export interface StackBuilds {
@@ -182,6 +183,10 @@ function secretName(item: ComposeField): string {
   return (isMap(item.tree) ? item.at("source") : item).text() ?? "";
 }
 
+export function keepsImage(service: YamlTree): boolean {
+  return String(readLabels(mapAt(service, "deploy"))["skein.keep-image"]) === "true";
+}
+
 /** Replaces builds with their images, and drops the secrets that only builds use. */
 export function withBuiltImages(
   { tree, contents }: ResolvedStack,
@@ -196,7 +201,10 @@ export function withBuiltImages(
     ofTasks.includes(secret) || !ofBuilds.includes(secret);
   const services = fields.map(([key, service]) => {
     const { build: _build, ...rest } = service.map();
-    return [key, images.has(key) ? { ...rest, image: images.get(key) } : service.tree];
+    const built = images.get(key);
+    // The cluster takes a digest for the user's choice, which overrides `skein.keep-image`.
+    const image = keepsImage(service.tree) ? built?.replace(/@.*/, "") : built;
+    return [key, image === undefined ? service.tree : { ...rest, image }];
   });
   const secrets = Object.entries(mapAt(tree, "secrets")).filter(([key]) => isNeeded(key));
   return {

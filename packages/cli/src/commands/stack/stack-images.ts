@@ -2,7 +2,7 @@
 import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import { isPinnedTag } from "@skein/common/image/reference";
 import type { ApiClient } from "../../api/client.ts";
-import { readLabels } from "../../stack/project-paths/uses.ts";
+import { keepsImage } from "../../stack/builds.ts";
 import { pullClusterImage } from "../image/image.ts";
 import { LoginHeaders } from "../image/login-headers.ts";
 import { findStoredDigest, hasTagMoved } from "../image/resolve-image.ts";
@@ -38,6 +38,7 @@ export async function resolveStackImages(
     return [{ key, service, image, kept: isKept ? pinned : undefined }];
   });
 
+  const movedTags = new Set<string>();
   const refresh = async (image: string): Promise<void> => {
     const users = uses.filter((use) => use.image === image);
     const isFollowed = users.some(({ kept }) => kept === undefined);
@@ -45,29 +46,28 @@ export async function resolveStackImages(
     if (mode === "changed" && !isFollowed) return;
     if (!(await hasTagMoved(api, image, login, what))) return;
     if (isFollowed) await pullClusterImage(api, image, login);
-    for (const { key } of users.filter(({ kept }) => kept !== undefined)) {
-      const remedy = `To update it: skein service update --image ${image} ${name}_${key}`;
-      printNotice(`service ${name}_${key} keeps its image, although its tag has moved. ${remedy}`);
-    }
+    movedTags.add(image);
   };
   // All at once, so that a registry's outage costs one timeout.
   await Promise.all([...new Set(uses.map(({ image }) => image))].map(refresh));
 
   const resolved = Object.fromEntries(services);
-  // A service keeps its image even if the tag has been pulled again for another service.
+  // A service keeps its image even if the tag has been built again, or pulled for another.
   for (const { key, service, image, kept } of uses) {
-    if (kept !== undefined && !kept.endsWith(`@${await findStoredDigest(api, image, what)}`))
-      resolved[key] = { ...service, image: kept };
+    if (kept === undefined) continue;
+    const isOutdated = !kept.endsWith(`@${await findStoredDigest(api, image, what)}`);
+    if (isOutdated) resolved[key] = { ...service, image: kept };
+
+    if (movedTags.has(image) || (isOutdated && keepsImage(service))) {
+      const remedy = `To update it: skein service update --image ${image} ${name}_${key}`;
+      printNotice(`service ${name}_${key} keeps its image, although its tag has moved. ${remedy}`);
+    }
   }
   return { tree: { ...tree, services: resolved }, headers };
 }
 
 function getImage(service: YamlTree): string | undefined {
   return isMap(service) && typeof service["image"] === "string" ? service["image"] : undefined;
-}
-
-function keepsImage(service: YamlTree): boolean {
-  return String(readLabels(mapAt(service, "deploy"))["skein.keep-image"]) === "true";
 }
 
 /** The image of each of the stack's services, by service name. */
