@@ -59,6 +59,7 @@ nav:
       - guides/standby.md
       - guides/database.md
       - guides/postgresql.md
+      - guides/postgres-ha.md
       - guides/singletons.md
       - guides/migrating-from-swarm.md
       - guides/dashboard.md

@@ -182,6 +182,9 @@ const MATRICES = [
  */
 const LONG_DRILL = "test/production/drill.test.ts";
 
+/** It downloads Debian 13. The gate has test/production/production.test.ts. */
+const LONG_POSTGRES_HA = "test/production/postgres-ha.test.ts";
+
 /** The gate has disk-policy.test.ts, and evictor.test.ts. */
 const LONG_SMALLEST = "test/production/smallest-server.test.ts";
 
@@ -259,7 +262,7 @@ const FULL: readonly Definition[] = [
     name: "production",
     ...REAL,
     mocha: ["test/production/*.test.ts"],
-    except: [LONG_DRILL, LONG_SMALLEST, ...ONLY_LONG],
+    except: [LONG_DRILL, LONG_POSTGRES_HA, LONG_SMALLEST, ...ONLY_LONG],
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
@@ -414,6 +417,15 @@ const LONG: readonly Definition[] = [
     ...REAL,
     hostNetwork: true,
     mocha: ["test/real-programs/stacks.test.ts"],
+    needs: ["root", "namespaces", "nftables", "docker"],
+  },
+  {
+    // Never retried: a timeout may be a failover that did not happen.
+    name: "postgres-ha",
+    hostNetwork: true,
+    // It bounds an outage, and Patroni replaces a primary that is starved.
+    exclusive: true,
+    mocha: [LONG_POSTGRES_HA],
     needs: ["root", "namespaces", "nftables", "docker"],
   },
   {

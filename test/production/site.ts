@@ -133,18 +133,28 @@ export class Site {
     this.authority = await this.#pebble.start(certificateSeconds);
   }
 
-  /** Boots the servers from empty disks. */
   async #addServers(): Promise<void> {
+    for (const at of ALL) await this.#addServer(at);
+  }
+
+  /** Boots a server from an empty disk. */
+  async #addServer(at: number, name = `server-${at}`): Promise<Server> {
     const { home } = this;
     const keys = `-h ${home}/key -o AuthorizedKeysFile=${home}/key.pub -o StrictModes=no`;
     // With another home, the login shell does not run this machine's startup files.
     const login = `-o UsePAM=no -o SetEnv=HOME=/run -o ${KEY_EXCHANGE}`;
-    for (const at of ALL) {
-      const server = new Server(`server-${at}`, this.hosts, at, await this.#createDisk());
-      this.servers.push(server);
-      await server.addStartupCommand(`cp ${home}/hosts /etc/hosts
-        mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);
-    }
+    const server = new Server(name, this.hosts, at, await this.#createDisk());
+    this.servers[at - 1] = server;
+    await server.addStartupCommand(`cp ${home}/hosts /etc/hosts
+      mkdir -p /run/sshd; /usr/sbin/sshd -f /dev/null ${login} ${keys}`);
+    return server;
+  }
+
+  /** Destroys a server with its disk, and boots a new one at its address. */
+  async replaceServer(at: number, name: string): Promise<Server> {
+    await this.server(at).remove();
+    await this.hosts.reset(at);
+    return this.#addServer(at, name);
   }
 
   /** Destroys all servers with their disks, and boots new ones. */

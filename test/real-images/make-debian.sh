@@ -1,14 +1,16 @@
 #!/bin/sh
-# make-debian.sh DIRECTORY: Debian's root as debian.tar, and in packages/ an archive for apt.
+# make-debian.sh DIRECTORY SUITE PACKAGE…
+# Writes Debian's root to debian.tar, and an archive for apt with these packages to packages/.
 set -eu
 mkdir -p "$1"
 cd "$1"
+suite=$2
+shift 2
 rm -rf --one-file-system root packages
-unshare --mount debootstrap --variant=minbase bookworm root
+unshare --mount debootstrap --variant=minbase "$suite" root
 chroot root apt-get clean
 chroot root apt-get update
-chroot root apt-get install --yes --download-only --no-install-recommends \
-  nginx postgresql python3-redis redis-server
+chroot root apt-get install --yes --download-only --no-install-recommends "$@"
 
 mkdir packages
 mv root/var/cache/apt/archives/*.deb packages

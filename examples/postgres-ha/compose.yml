@@ -1,0 +1,83 @@
+# PostgreSQL on three servers, with automatic failover. See docs/guides/postgres-ha.md.
+x-image: &image
+  build: .
+  image: postgres-ha
+
+# A deployment of the app must not restart the database because the image was built again.
+x-keep-image: &keep-image
+  skein.keep-image: "true"
+
+x-members: &members
+  replicas: 3
+  placement: { max_replicas_per_node: 1 }
+  # Off-site backups take the dump, and not a copy of each member.
+  labels: { <<: *keep-image, skein.backup.uncovered: ignore }
+
+# A task fails its check while it waits for the others. A restart would not help it.
+x-patience: &patience
+  interval: 10s
+  retries: 30
+  start_period: 1h
+  start_interval: 1s
+
+services:
+  # Apps connect here. HAProxy passes them on to the primary.
+  db:
+    <<: *image
+    command: haproxy -W -f /haproxy.cfg
+    configs: [haproxy.cfg]
+    networks: [default, patroni]
+    # HAProxy takes every member for the primary until it has checked it.
+    healthcheck: { <<: *patience, test: sleep 2 && pg_isready --host 127.0.0.1 }
+    deploy:
+      mode: global
+      labels: { <<: *keep-image, skein.lb.policy: prefer-local }
+
+  # Patroni runs PostgreSQL, as the primary or as a standby.
+  pg:
+    <<: *image
+    command: start-patroni
+    hostname: "pg-{{.Task.Slot}}"
+    configs: [patroni.yml]
+    secrets: [db_password, db_admin_password]
+    networks: [patroni, etcd]
+    volumes: ["pg:/data"]
+    shm_size: 256m
+    stop_grace_period: 1m
+    healthcheck: { <<: *patience, test: check-member }
+    deploy: *members
+
+  # etcd records which member is the primary, and which standby has all of its commits.
+  etcd:
+    <<: *image
+    command: start-etcd
+    hostname: "etcd-{{.Task.Slot}}"
+    networks: [etcd]
+    volumes: ["etcd:/data"]
+    healthcheck: { <<: *patience, test: etcdctl endpoint health }
+    deploy: *members
+
+  dump:
+    <<: *image
+    command: dump
+    environment: { PGHOST: db, PGUSER: postgres }
+    secrets: [db_admin_password]
+    volumes: ["dump:/dumps"]
+    deploy:
+      mode: replicated-job
+      restart_policy: { condition: on-failure, delay: 1m, max_attempts: 3 }
+      labels: { <<: *keep-image, skein.schedule: "45 * * * *" }
+
+networks:
+  patroni: { internal: true }
+  etcd: { internal: true }
+
+volumes: { pg: {}, etcd: {}, dump: {} }
+
+configs:
+  haproxy.cfg: { file: haproxy.cfg }
+  patroni.yml: { file: patroni.yml }
+
+secrets:
+  db_password: { environment: DB_PASSWORD }
+  db_admin_password: { environment: DB_ADMIN_PASSWORD }

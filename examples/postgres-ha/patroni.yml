@@ -1,0 +1,38 @@
+# start-patroni adds the member's name, its addresses and the passwords.
+scope: db
+etcd3: { hosts: ["etcd-1:2379", "etcd-2:2379", "etcd-3:2379"] }
+restapi: { listen: "0.0.0.0:8008" }
+watchdog: { mode: "off" }
+
+# Only the first start reads this section. Later, use `patronictl edit-config`.
+bootstrap:
+  # pg_rewind needs the checksums.
+  initdb: [data-checksums]
+  post_bootstrap: create-database
+  dcs:
+    # A silent primary is replaced after `ttl` seconds. Patroni accepts no less than 20.
+    ttl: 20
+    loop_wait: 2
+    retry_timeout: 8
+    # A commit waits for a standby, even if there is none. No other standby is promoted.
+    synchronous_mode: true
+    synchronous_mode_strict: true
+    # Without etcd, the primary goes on while it reaches both standbys.
+    failsafe_mode: true
+    postgresql:
+      use_pg_rewind: true
+      # Commits wait this long for a silent standby, before the other one takes its place.
+      parameters: { wal_sender_timeout: 10s, wal_receiver_timeout: 10s }
+
+postgresql:
+  listen: 0.0.0.0:5432
+  data_dir: /data/pg
+  # A new standby does not wait minutes for the primary's next checkpoint.
+  basebackup: { checkpoint: fast }
+  authentication:
+    superuser: { username: postgres }
+    replication: { username: replicator }
+  pg_hba:
+    - local all all trust
+    - host all all all scram-sha-256
+    - host replication replicator all scram-sha-256

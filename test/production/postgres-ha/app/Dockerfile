@@ -1,0 +1,4 @@
+# Patroni has brought Python and psycopg2.
+FROM postgres-ha
+COPY app.py version /
+CMD ["python3", "/app.py"]

@@ -1,0 +1,49 @@
+/** The guide's project on the laptop, and a stand-in for the image `debian:13`. */
+import { execFileSync } from "node:child_process";
+import { copyFileSync, cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "@skein/common/assert";
+import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { CACHE, downloadDebian, servePackages } from "../../real-images/materials.ts";
+import { writeFiles } from "../materials.ts";
+import { openPage } from "../pages.ts";
+import type { Site } from "../site.ts";
+
+const EXAMPLE = join(findPackageRoot(), "examples/postgres-ha");
+const APP = join(findPackageRoot(), "test/production/postgres-ha/app");
+const DOCKERFILE = readFileSync(join(EXAMPLE, "Dockerfile"), "utf8");
+const PACKAGES = must(/PACKAGES="(.*)"/.exec(DOCKERFILE)?.[1], "the example's packages").split(" ");
+/** Other packages get another download. */
+const DEBIAN = join(CACHE, ["trixie", ...PACKAGES].join("_"));
+
+export const readGuide = openPage("guides/postgres-ha.md");
+
+/** Only the first call needs Debian's archive. */
+export function downloadBaseImage(): string {
+  return downloadDebian(DEBIAN, "trixie", PACKAGES);
+}
+
+export function writeProject({ app }: Site): void {
+  cpSync(APP, app, { recursive: true });
+  cpSync(EXAMPLE, join(app, "postgres-ha"), { recursive: true });
+  writeFiles(app, {
+    "compose.yml": readGuide("Deploy", "yaml").join(""),
+    ".env": `DB_PASSWORD="it's: open"\nDB_ADMIN_PASSWORD=sesame\n`,
+  });
+}
+
+/**
+ * The servers reach no archive, so this image's apt uses one on the laptop. Returns the function
+ * that closes it.
+ */
+export async function importBaseImage(site: Site): Promise<() => void> {
+  const archive = join(site.home, "debian.tar");
+  copyFileSync(downloadBaseImage(), archive);
+
+  const { url, close } = await servePackages(DEBIAN, site.outside);
+  writeFiles(site.home, { "etc/apt/sources.list": `deb [trusted=yes] ${url} ./\n` });
+  execFileSync("tar", ["-rf", archive, "-C", site.home, "./etc/apt/sources.list"]);
+
+  await site.server(1).sh(`docker import ${archive} debian:13`);
+  return close;
+}
