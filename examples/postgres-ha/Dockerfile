@@ -15,5 +15,5 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb /etc/ssl/private/*
 
 COPY --chmod=755 bin/ /usr/local/bin/
-ENV PATH=/usr/lib/postgresql/17/bin:$PATH LANG=en_US.UTF-8 PATRONICTL_CONFIG_FILE=/patroni.yml
+ENV PATH=/usr/lib/postgresql/17/bin:$PATH LANG=en_US.UTF-8
 USER postgres

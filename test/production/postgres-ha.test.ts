@@ -72,10 +72,14 @@ describe("examples/postgres-ha", function () {
     return must(server, "a server").get(`/tasks?filters=${encodeURIComponent(filters)}`);
   }
 
+  async function readMembers(): Promise<readonly Member[]> {
+    return JSON.parse(await laptop(`${listMembers} --format json`));
+  }
+
   /** Waits until any member may fail, and returns the primary's server. */
   async function waitForMembers(): Promise<Server> {
     const primary = await poll("a primary, and two standbys that stream", async () => {
-      const members: Member[] = JSON.parse(await laptop(`${listMembers} --format json`));
+      const members = await readMembers();
       const states = members.map(({ Role, State }) => `${Role} ${State}`).sort();
       if (states.join() !== "Leader running,Replica streaming,Sync Standby streaming") {
         throw new Error(states.join());
@@ -251,6 +255,15 @@ describe("examples/postgres-ha", function () {
 
     const etcd = await laptop("skein exec shop_etcd etcdctl endpoint health --cluster");
     expect(etcd.match(/is healthy/g)).to.have.length(3);
+  });
+
+  it("copies the primary to a standby again", async () => {
+    const standby = (await readMembers()).find(({ Role }) => Role === "Replica");
+    const [, copy = ""] = readGuide("Replace a server");
+    const output = await laptop(copy.replace("pg-3", `${standby?.Member} --wait`));
+    expect(output).to.include("Reinitialize is completed");
+    await waitForMembers();
+
     for (const server of site.servers) {
       const mebibytes = Math.round(Number(await server.sh(MEASURE_MEMORY)) / 1024);
       console.log(`      the database takes ${mebibytes} MiB on ${server.name}`);

@@ -183,7 +183,7 @@ function secretName(item: ComposeField): string {
   return (isMap(item.tree) ? item.at("source") : item).text() ?? "";
 }
 
-export function keepsImage(service: YamlTree): boolean {
+export function keepsImage(service: YamlTree | undefined): boolean {
   return String(readLabels(mapAt(service, "deploy"))["skein.keep-image"]) === "true";
 }
 

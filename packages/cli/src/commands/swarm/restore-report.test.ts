@@ -6,8 +6,8 @@ describe("the report of a restored cluster", () => {
   function listAdvice(...nodes: readonly string[]): readonly string[] {
     const volumes = nodes.map((node) => ({ name: "data", node }));
     const backup = { cluster: "shop", at: "2026-01-31T12:00:00Z", snapshotId: "0123456789" };
-    const counts = { services: 1, managers: 3, workers: 0 };
-    const lines = describeRestore({ ...backup, ...counts, volumes, missingBundles: [] }, false);
+    const cluster = { clusterId: "c1", services: 1, managers: 3, workers: 0 };
+    const lines = describeRestore({ ...backup, ...cluster, volumes, missingBundles: [] }, false);
     return lines.flatMap((line) => /skein volume [^#]*\w/.exec(line) ?? []);
   }
 
