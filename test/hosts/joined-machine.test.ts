@@ -19,6 +19,8 @@ const RUN = "skein run --update-monitor 1s";
 const NEW_ADDRESS = "192.0.2.11";
 /** It freezes a worker under load, and waits for all nodes. */
 const GATE_EXPERIMENT = "round-robin";
+/** No problem is left, except that a joined manager leaves the majority on the laptop. */
+const IS_WHOLE = /^(?!.*^!(?! cluster: of 4 managers)).*^web +3\/3/ms;
 
 for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
   const isManager = layout.role === "manager";
@@ -142,7 +144,7 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
         if (needs.workers !== undefined) await moveTaskToLaptop();
         await playExperiment(skein, experiment);
         if (isTooMany) await skein("node promote pi");
-        await waitFor(laptop, "skein status", /^(?!.*^!).*^web +3\/3/ms);
+        await waitFor(laptop, "skein status", IS_WHOLE);
       });
     }
 
@@ -203,7 +205,7 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
     it("starts no task on pi when it goes down, and says how pi leaves", async () => {
       const listTasks = async () =>
         (await pi.reader.type("ps -eo pid=,args=")).match(/^ *\d+ \S*node .*server\.js$/gm) ?? [];
-      await waitFor(laptop, "skein status", /^(?!.*^!).*^web +3\/3/ms);
+      await waitFor(laptop, "skein status", IS_WHOLE);
       await until(
         WAIT_MS,
         "pi's old task has stopped",
