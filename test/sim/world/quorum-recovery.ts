@@ -16,6 +16,8 @@ import { World } from "./world.ts";
 const STEP_MS = 30_000;
 /** The time in which a node dials all the managers that it knows. */
 const ROUND_MS = 8000;
+/** It outlasts the shortest election timeout. */
+const SLOW_HANDSHAKE_MS = 700;
 
 interface Recovery {
   readonly world: World;
@@ -78,6 +80,23 @@ export const RECOVERIES = {
     for (const node of old) node.lose();
   },
 } as const;
+
+/** The old managers reach each other long before they reach the survivor. */
+export function returnBesideSlowSurvivor(recovery: Recovery): void {
+  const { world, survivor, old } = recovery;
+  force(recovery);
+  const stale = old.map(({ raftId }) => raftId);
+  world.network.starve(survivor.config.address, SLOW_HANDSHAKE_MS);
+
+  for (const node of old) node.startManager();
+  world.until("the old members are gone", STEP_MS, () => {
+    assert(!old.some(leads), () => "an old manager leads");
+    return old.every(({ raftId }) => !stale.includes(raftId));
+  });
+
+  world.network.starve(survivor.config.address, 0);
+  for (const node of old) node.startWorker();
+}
 
 /** Each seed tries one of the recoveries, unless `recover` names it. */
 export function tryQuorumRecovery(seed: number, recover?: (recovery: Recovery) => void): void {

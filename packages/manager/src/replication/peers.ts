@@ -29,6 +29,8 @@ import { type DigestMessage, type RaftPeerNotice, raftPeerNoticeSchema } from ".
 const REDIAL_MS_MIN = 50;
 /** Longest delay between redials, so a returning manager is linked within this time. */
 const REDIAL_MS_MAX = 1000;
+/** Longest time for which a manager that starts puts off its campaign for a silent peer. */
+const FIRST_DIAL_MS = 1000;
 
 export interface RaftPeersOptions {
   readonly self: RaftId;
@@ -64,6 +66,8 @@ interface Peer {
   since: Instant;
   /** True if the peer is not in our configuration. It is kept while its connection is open. */
   readonly isNonMember: boolean;
+  /** A dial has opened, or failed without expelling this manager. */
+  hasResponded: boolean;
 }
 
 export class RaftPeers {
@@ -81,6 +85,7 @@ export class RaftPeers {
   readonly #full = new Set<RaftId>();
   /** The last leadership transfer to this member. */
   #transfer: { readonly from: RaftId; readonly term: number } | undefined;
+  #startedAt: Instant | undefined;
   #closed = false;
 
   constructor(options: RaftPeersOptions) {
@@ -112,6 +117,7 @@ export class RaftPeers {
   /** Connects to every other member, and drops the links to removed members. */
   configure(configuration: RaftConfiguration): void {
     this.#configuration = configuration;
+    this.#startedAt ??= this.#options.clock.now();
     for (const peer of [...this.#peers.values()]) {
       const member = configuration.addresses[peer.id];
       const isAway = member === undefined && !(peer.isNonMember && this.#incoming.has(peer.id));
@@ -145,6 +151,7 @@ export class RaftPeers {
       backoffMs: REDIAL_MS_MIN,
       since: this.#options.clock.now(),
       isNonMember,
+      hasResponded: false,
     };
     this.#peers.set(id, peer);
     this.#dial(peer);
@@ -152,10 +159,21 @@ export class RaftPeers {
 
   /** Sends a Raft message. Returns false if there is no link; Raft resends what is needed. */
   send(to: RaftId, message: RaftMessage): boolean {
+    if (message.kind === "pre-vote" && this.#awaitsFirstDials()) return false;
+
     const link = this.#peers.get(to)?.link;
     if (link?.send(encode(message)) === true) return true;
     this.#options.metrics.count("skein_raft_messages_unsent_total");
     return false;
+  }
+
+  /**
+   * A peer may have forced a new cluster while this manager was off. Its rejection must arrive
+   * before the old members elect a second leader, although they are closer to each other.
+   */
+  #awaitsFirstDials(): boolean {
+    if (this.#options.clock.now() - (this.#startedAt ?? 0) >= FIRST_DIAL_MS) return false;
+    return [...this.#peers.values()].some(({ hasResponded }) => !hasResponded);
   }
 
   /** Sends a state digest to all linked peers. A peer without a link can safely miss it. */
@@ -306,6 +324,7 @@ export class RaftPeers {
 
   #opened(peer: Peer, link: Link): void {
     peer.link = link;
+    peer.hasResponded = true;
     peer.since = this.#options.clock.now();
     peer.backoffMs = REDIAL_MS_MIN;
     this.#options.log.write("info", "manager linked", { peer: peer.id, address: peer.address });
@@ -326,7 +345,8 @@ export class RaftPeers {
       return;
     }
     if (end.kind === "refused") this.#options.gone(peer.id);
-    if (end.cause !== undefined) this.#options.expelled(end.cause);
+    if (end.cause === undefined) peer.hasResponded = true;
+    else this.#options.expelled(end.cause);
     const wait = peer.backoffMs + this.#options.random.below(peer.backoffMs);
     peer.backoffMs = Math.min(peer.backoffMs * 2, REDIAL_MS_MAX);
     peer.timer = this.#options.clock.after(wait, () => {
