@@ -345,8 +345,8 @@ export class RaftPeers {
       return;
     }
     if (end.kind === "refused") this.#options.gone(peer.id);
-    if (end.cause === undefined) peer.hasResponded = true;
-    else this.#options.expelled(end.cause);
+    if (end.cause !== undefined) this.#options.expelled(end.cause);
+    else peer.hasResponded = true;
     const wait = peer.backoffMs + this.#options.random.below(peer.backoffMs);
     peer.backoffMs = Math.min(peer.backoffMs * 2, REDIAL_MS_MAX);
     peer.timer = this.#options.clock.after(wait, () => {
