@@ -14,12 +14,12 @@ const NODES = "docs/operations/nodes.md";
  */
 const BACKUP = ["docs/operations/backup.md", "docs/operations/restore.md"];
 
-/** This page changes the cluster's settings, and has its own test (cdn-guide.test.ts). */
-const SEPARATE = "docs/guides/cdn.md";
+/** These have their own tests: cdn-guide.test.ts, and test/hosts/three-machines.test.ts. */
+const SEPARATE = ["docs/guides/cdn.md", "docs/guides/local-cluster.md"];
 
 const SHARED = ["docs/guides", "docs/operations"]
   .flatMap((directory) => readdirSync(directory).map((name) => `${directory}/${name}`))
-  .filter((path) => ![NODES, ...BACKUP, SEPARATE].includes(path))
+  .filter((path) => ![NODES, ...BACKUP, ...SEPARATE].includes(path))
   .filter((path) => readFileSync(path, "utf8").includes("```console"));
 
 describe("the manual's examples", function () {
