@@ -36,7 +36,8 @@ import {
 } from "./support/databases.ts";
 
 const SNAPSHOTS = Number(process.env["SKEIN_SNAPSHOTS"] ?? (IS_LONG ? 200 : 2));
-const LIVE_COPIES_MAX = 10;
+/** A live copy is damaged only by chance: for SQLite, if a checkpoint falls between its files. */
+const LIVE_COPIES_MAX = 60;
 const WAIT_MS = 120_000;
 const run = promisify(execFile);
 
