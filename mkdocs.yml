@@ -38,74 +38,90 @@ markdown_extensions:
 nav:
   - Start:
       - Index: README.md
+      - install.md
       - Tutorial: tutorial.md
+      - operations/one-server.md
       - concepts.md
-  - Guides:
-      - guides/services.md
-      - guides/updates.md
-      - guides/trials.md
-      - guides/rollbacks.md
-      - guides/health-checks.md
-      - guides/secrets.md
+      - unsupported.md
+  - Deploy your app:
       - guides/stacks.md
-      - guides/paths.md
+      - guides/secrets.md
       - guides/images.md
-      - guides/networks.md
       - guides/https.md
       - guides/routing.md
+      - guides/health-checks.md
+      - guides/jobs.md
+      - guides/paths.md
+      - guides/networks.md
+      - guides/updates.md
+      - guides/rollbacks.md
+      - guides/staging.md
+      - operations/github-actions.md
+      - guides/django.md
+      - guides/singletons.md
       - guides/cdn.md
       - guides/traefik.md
-      - guides/volumes.md
-      - guides/standby.md
-      - guides/database.md
-      - guides/postgresql.md
-      - guides/postgres-ha.md
-      - guides/singletons.md
       - guides/migrating-from-swarm.md
-      - guides/dashboard.md
-      - guides/local-cluster.md
+  - Keep data:
+      - guides/volumes.md
+      - guides/database.md
+      - operations/backup.md
+      - operations/restore.md
+      - guides/standby.md
+      - guides/postgres-ha.md
+  - Test failover:
+      - guides/services.md
       - guides/chaos.md
       - guides/fault-injection.md
-      - guides/replay.md
+      - guides/local-cluster.md
       - guides/testing.md
-  - Operations:
+      - guides/dashboard.md
+      - guides/replay.md
+  - Run servers:
       - operations/production.md
-      - operations/one-server.md
       - operations/requirements.md
       - operations/install.md
       - operations/vpn.md
       - operations/remote-access.md
-      - operations/github-actions.md
       - operations/nodes.md
       - operations/moving.md
-      - operations/backup.md
-      - operations/restore.md
-      - operations/monitoring.md
       - operations/logs.md
+      - operations/monitoring.md
       - operations/upgrade.md
-      - operations/versions.md
-      - operations/failures.md
       - operations/troubleshooting.md
       - operations/full-disk.md
       - operations/shortages.md
-      - operations/security.md
       - operations/leaked-secret.md
   - Reference:
       - reference/cli.md
       - reference/labels.md
+      - reference/compose.md
       - reference/environment.md
-      - reference/projects.md
+      - reference/limits.md
+      - reference/stacks.md
       - reference/deployments.md
-      - reference/networking.md
-      - reference/volumes.md
+      - reference/updates.md
+      - reference/images.md
+      - reference/secrets.md
+      - reference/paths.md
+      - reference/services.md
+      - reference/projects.md
       - reference/chaos.md
+      - reference/networking.md
+      - reference/networks.md
+      - reference/volumes.md
+      - reference/backups.md
+      - reference/nodes.md
+      - reference/access.md
+      - reference/failures.md
+      - reference/security.md
+      - operations/versions.md
       - reference/problems.md
       - reference/errors.md
+      - reference/logs.md
       - reference/metrics.md
-      - reference/limits.md
       - reference/swarm-differences.md
       - reference/container-differences.md
-      - reference/compose.md
       - reference/docker-api.md
       - reference/benchmarks.md
   - Internals:

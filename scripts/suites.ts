@@ -103,7 +103,7 @@ const ONLY_LONG = [
   "test/cli/full/library.test.ts", // the library's example in the main job
   "test/cli/full/offsite-damage.test.ts", // test/cli/full/backup-offsite.test.ts
   "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
-  "test/docker/shop.test.ts", // the stacks guide in test/cli/full/manual.test.ts, test/production
+  "test/docker/shop.test.ts", // reference/stacks.md in manual.test.ts, and test/production
   "test/failures/everything-restarted.test.ts", // test/cli/full/life.test.ts, and the main job
   "test/failures/large-specs.test.ts", // dispatcher/assignments.test.ts
   "test/failures/leader-cut-off.test.ts", // test/chaos, and test/cli/dashboard.test.ts
@@ -121,7 +121,7 @@ const ONLY_LONG = [
   "test/images/incremental-build.test.ts", // build/stamps.test.ts, builder/copy-parts.test.ts
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts
-  "test/failures/stack-volumes.test.ts", // sets/removal.test.ts, and the stacks guide
+  "test/failures/stack-volumes.test.ts", // sets/removal.test.ts, and reference/stacks.md
   "test/failures/upgrade.test.ts", // test/released
   "test/failures/volume-retired.test.ts", // test/failures/volume-commands.test.ts
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
@@ -137,6 +137,7 @@ const ONLY_LONG = [
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
   "test/production/bad-deployments.test.ts", // test/sim/deployments, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
+  "test/production/guides.test.ts", // production.test.ts, and test/cli/manual-yaml.test.ts
   "test/production/full-disk.test.ts", // test/failures/disk-full.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released

@@ -27,7 +27,7 @@ export const DEPLOYMENT_BENCHMARKS: Benchmarks = {
 
         The clock starts with the first command. A replica serves when the API shows its task as
         running, which means healthy. Each must then return the new page. The deployment is complete
-        when no old task runs. Skein has a [trial](../guides/trials.md) of 20 s after the first
+        when no old task runs. Skein has a [trial](deployments.md#trials) of 20 s after the first
         replica, and keeps each old task until its replacement has served for 5 s. Swarm does
         neither. The time after the last step ends when the
         image is in the cluster or the registry. The rollout includes fetching and unpacking it.

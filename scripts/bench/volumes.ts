@@ -64,7 +64,6 @@ async function startDatabase(bench: BuildBench, scale: number): Promise<Database
   const { cluster } = bench;
   const context = bench.context({
     Dockerfile: ["FROM scratch", "COPY root /", ...POSTGRES_SETTINGS].join("\n"),
-    "root/password": "bench\n",
   });
   writePostgresFiles(join(context, "root"));
   await bench.build(context, "-t", "postgres");
@@ -78,7 +77,7 @@ async function startDatabase(bench: BuildBench, scale: number): Promise<Database
       TaskTemplate: {
         ContainerSpec: {
           Image: "postgres",
-          Env: ["POSTGRES_DB=bench", "POSTGRES_PASSWORD_FILE=/password"],
+          Env: ["POSTGRES_DB=bench", "POSTGRES_PASSWORD=bench"],
           Mounts: [{ Type: "volume", Source: "data", Target: "/var/lib/postgresql/data" }],
           StopGracePeriod: 120e9,
         },

@@ -284,7 +284,7 @@ const WITHOUT_ROOT: readonly KnownDifference[] = [
     topic: "Owners of files",
     docker: "As in the image, or as a secret's options say",
     skein: "Every file belongs to the container's user, who can read and write it",
-    reason: "The container has [one user](../guides/images.md#as-an-ordinary-user)",
+    reason: "The container has [one user](images.md#as-an-ordinary-user)",
     nodes: ["one id"],
     facts: {
       "file /*": / (0:0|1000:1001)$/,

@@ -1,5 +1,5 @@
 /**
- * Tests examples/shop, a stack of five services, with `skein stack` and `docker stack`: deploy,
+ * Tests examples/five-services, a stack of five services, with `skein stack` and `docker stack`: deploy,
  * redeploy, update under load, rollback and removal.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
 
 const LIMIT_MS = 60_000;
-const SHOP = join(REPOSITORY, "examples", "shop");
+const SHOP = join(REPOSITORY, "examples", "five-services");
 const SERVICES = ["shop_web", "shop_api", "shop_worker", "shop_watch"];
 
 /** Deploys, rolls back and removes the stack. `variables` are substituted in the compose file. */
@@ -26,7 +26,7 @@ interface Route {
   readonly remove: () => Promise<unknown>;
 }
 
-describe("examples/shop", function () {
+describe("examples/five-services", function () {
   this.timeout(180_000);
   const cluster = new LocalCluster("shop");
   const docker = new DockerCli(cluster);

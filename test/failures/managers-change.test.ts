@@ -63,8 +63,7 @@ describe("managers change", function managersChange() {
   });
 
   it("a demoted and re-promoted manager can be killed, started and resumed", async () => {
-    const [first, , , fourth] = managers();
-    if (first === undefined || fourth === undefined) throw new Error("too few managers");
+    const [first, fourth] = [cluster().node("manager-1"), cluster().node("manager-4")];
     const isVoter = async (): Promise<boolean> => {
       const { body } = await cluster().request("GET /skein/v1/status", { node: first });
       const member = listAt(body, "members").find(

@@ -122,7 +122,7 @@ function adaptOutput(step: TranscriptStep, { role }: Layout): TranscriptStep {
   if (role === undefined) return step;
   const managers = role === "manager" ? "3 of 4 managers" : "$&";
   const output = step.output.map((line) =>
-    line.replace("2 of 3 managers", managers).replace("@worker-…", "@…"),
+    line.replace("2 of 3 managers", managers).replace(/(?<=@| {2})worker-…/, "…"),
   );
   return { ...step, output };
 }

@@ -187,14 +187,15 @@ describe("a build", function () {
         },
       );
       await cluster.skein("run", "-d", "--name", "Solo", "--build", context);
-      const deploy = () =>
-        cluster.skein("stack", "deploy", "-d", "-c", join(context, "compose.yml"), "shop");
+      const deploy = (flag = "-d") =>
+        cluster.skein("stack", "deploy", flag, "-c", join(context, "compose.yml"), "shop");
       await deploy();
       for (const [service, word] of Object.entries({ Solo: "plain", shop_web: "composed" })) {
         await until(60_000, `${service} prints`, async () =>
           (await cluster.skein("service", "logs", service)).includes(word),
         );
       }
+      expect(await deploy("--plan")).not.to.include("service shop_web");
       expect(await deploy()).not.to.include("service shop_web");
       const diff = JSON.parse(await cluster.skein("stack", "diff", "--json", "shop", "1", "1"));
       expect([diff.From.Number, diff.To.Number, diff.Lines]).to.deep.equal([1, 1, []]);

@@ -124,7 +124,7 @@ describe("a lost site", function () {
     });
 
     it("gives its files back to restic alone, by the manual's commands", async () => {
-      const manual = readFileSync(join(findPackageRoot(), "docs/operations/restore.md"), "utf8");
+      const manual = readFileSync(join(findPackageRoot(), "docs/reference/backups.md"), "utf8");
       const [, block = ""] = /with restic alone\n.*?```sh\n(.*?)```/s.exec(manual) ?? [];
       const run = async (script: string) => {
         const args = ["-ec", script.replace(/s3:https\S+/, bucket.url)];

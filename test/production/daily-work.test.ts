@@ -1,24 +1,29 @@
 /**
- * Runs the pages about one server, staging, GitHub Actions, a leaked secret, PostgreSQL and a full
- * disk, one after another on the same server.
+ * Runs the pages about GitHub Actions, a leaked password, PostgreSQL and a full disk, one after
+ * another on the same server.
  *
  * SKEIN_NEW_POSTGRES names an installation of a later PostgreSQL, such as conda-forge's. Without
  * it, the machine's own version stands in for that too.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { expect } from "chai";
 import { parse, stringify } from "yaml";
 import * as materials from "./materials.ts";
 import { openPage } from "./pages.ts";
-import { DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
+import { DEADLINE_MS, DOMAIN, poll, SHOP_COMPOSE, useSite } from "./site.ts";
 
 const NEW_POSTGRES = process.env["SKEIN_NEW_POSTGRES"];
 const CERTIFICATE_SECONDS = 3600;
 const MIGRATION = "CREATE TABLE IF NOT EXISTS orders AS SELECT 1 AS id";
 const LIBRARIES = `${materials.LIBRARIES}:${materials.LIBRARIES}:ro`;
+
+const WITH_SECRET = {
+  services: { web: { secrets: ["payment_key"] } },
+  secrets: { payment_key: { file: "./payment.key" } },
+};
+const PLAIN_YAML = { aliasDuplicateObjects: false };
 
 interface Step {
   readonly run?: string;
@@ -33,13 +38,12 @@ describe("daily work on one server", function () {
     site.laptop(script.replaceAll("server.example", server().address));
   const read = (name: string) => readFileSync(join(site.app, name), "utf8");
   const write = (name: string, text: string) => writeFileSync(join(site.app, name), text);
-  const oneServer = openPage("operations/one-server.md");
-  const postgres = openPage("guides/postgresql.md");
+  const postgres = openPage("guides/database.md");
 
-  const expectResponse = (text: string, domain = DOMAIN) =>
+  const expectResponse = (text: string) =>
     poll(text, async () => {
-      const resolve = `--resolve ${domain}:443:127.0.0.1`;
-      const body = await server().sh(`curl -sk ${resolve} https://${domain}/cgi-bin/orders`);
+      const resolve = `--resolve ${DOMAIN}:443:127.0.0.1`;
+      const body = await server().sh(`curl -sk ${resolve} https://${DOMAIN}/cgi-bin/orders`);
       expect(body.trim()).to.equal(text);
       return true;
     });
@@ -65,22 +69,17 @@ describe("daily work on one server", function () {
   }
 
   it("sets up the server, and reports no problem", async () => {
-    const [create = "", deploy] = oneServer("Set it up");
-    const commands = create.replace(/^tar .*/, `cd /run; ln -s ${findPackageRoot()} package`);
-    await server().sh(commands.replace("10.0.0.1", server().address));
+    await site.createOneServer();
     await importPostgres();
+    await site.startBucket();
     materials.writeApp(site.app, 1, MIGRATION);
-    materials.writeOverride(site.app, { services: {} });
-    const compose = parse(read("compose.yml"), { merge: true });
-    compose.services.db.deploy.labels["skein.snapshot.schedule"] = undefined;
-    write("compose.yml", stringify(compose, { aliasDuplicateObjects: false }));
-    const [connect, ...rest] = deploy?.split("\n") ?? [];
-    await laptop(connect);
-    await site.selectPebble();
-    // Pebble validates domains through the second server's address.
-    await site.hosts.renumber(2, 9);
-    await site.hosts.addAddress(1, site.hosts.address(2));
-    expect(await laptop(rest.join("\n"))).to.include("shop_data");
+    materials.writeOverride(site.app, WITH_SECRET);
+    write("compose.yml", stringify(parse(SHOP_COMPOSE, { merge: true }), PLAIN_YAML));
+    write("payment.key", "first");
+    const output = await laptop(`skein context add shop ssh://root@10.0.0.1 --use
+      skein deploy
+      skein backup --to s3:https://s3.example/shop --credentials-file s3.env`);
+    expect(output).to.include("shop_data");
     await expectResponse("version 1, 1 orders");
     await poll("no problem", async () => {
       expect((await server().readStatus()).problems).to.deep.equal([]);
@@ -95,20 +94,6 @@ describe("daily work on one server", function () {
     const terminal = `printf '%s\\n' 'SELECT 6 * 7;' '\\q' | script -qec '${open}' /dev/null`;
     expect(await laptop(terminal)).to.match(/shop=#[^]*\b42\b/);
     await expectResponse("version 1, 2 orders");
-  });
-
-  it("keeps staging apart from production", async () => {
-    const heading = "Add staging beside production";
-    materials.writeApp(site.app, 2, MIGRATION);
-    write("staging.yml", oneServer(heading, "yaml").join(""));
-    write(".dockerignore", "*.env\n");
-    write("staging.env", "DB_PASSWORD=other\n");
-    const [deploy = ""] = oneServer(heading);
-    await laptop(deploy.replace("-c staging.yml", "-c compose.override.yml $&"));
-    await expectResponse("version 2, 1 orders", `staging.${DOMAIN}`);
-    await expectResponse("version 1, 2 orders");
-    expect(await laptop("skein exec staging_web cat /run/secrets/db_password")).to.equal("other");
-    await laptop("skein stack rm staging");
   });
 
   it("deploys with the steps of the workflow, and a key that gets no shell", async () => {
@@ -151,14 +136,15 @@ describe("daily work on one server", function () {
         'PGPASSWORD=${password} psql -h 127.0.0.1 -U postgres -Atc "SELECT 42"' </dev/null || :`);
     await laptop(`printf 'swordfish\\nswordfish\\n' | ${page("Revoke the value")[0]}`);
     write(".env", "DB_PASSWORD=swordfish\n");
+    write("payment.key", "second");
     await laptop(page("Deploy the new value")[0]);
     await expectResponse("version 3, 2 orders");
     expect(await logIn("sesame")).to.include("authentication failed");
     expect(await logIn("swordfish")).to.equal("42\n");
     await laptop(page("Remove the old value")[0]);
-    const names = (await laptop("skein secret ls")).match(/shop_db_password\S*/g);
-    expect(names).to.deep.equal(["shop_db_password-2"]);
-    expect(await laptop("! skein secret rm shop_db_password-2")).to.include("in use");
+    const names = (await laptop("skein secret ls")).match(/shop_payment_key\S*/g);
+    expect(names).to.deep.equal(["shop_payment_key-2"]);
+    expect(await laptop("! skein secret rm shop_payment_key-2")).to.include("in use");
     expect(await laptop("! skein stack rollback shop")).to.include("no longer exists");
     expect(await laptop("! skein service rollback shop_web")).to.include("secret not found");
   });
@@ -175,7 +161,9 @@ describe("daily work on one server", function () {
     write("compose.yml", stringify(compose));
     await laptop(copy);
 
-    for (const name of ["web", "migrate"]) compose.services[name].environment.PGHOST = "db18";
+    for (const { environment } of [compose.services.web, compose.services.migrate]) {
+      environment.DATABASE_URL = environment.DATABASE_URL.replace("@db/", "@db18/");
+    }
     compose.services.migrate.depends_on = { db18: compose.services.migrate.depends_on.db };
     write("compose.yml", stringify(compose));
     expect(await laptop(switchOver)).to.include("shop_data18");
@@ -192,6 +180,11 @@ describe("daily work on one server", function () {
   });
 
   it("frees the build cache and the removed stack's volume, and keeps the rest", async () => {
+    const command = "busybox cp /bin/busybox /data";
+    const db = { image: "postgres:18-trixie", command, volumes: ["data:/data"] };
+    write("staging.yml", stringify({ services: { db }, volumes: { data: {} } }));
+    await laptop("skein deploy -c staging.yml staging; skein stack rm staging");
+
     const [caches, volumes = ""] = openPage("operations/full-disk.md")("Free space");
     const measure = async () => JSON.parse(await laptop("skein system df --json"))[0];
     const before = await measure();

@@ -24,7 +24,8 @@ const START = `#!/bin/sh -e
 chown postgres "$PGDATA"
 exec su postgres -c 'set -e; export PATH=${HOME}/bin:/bin
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
-  initdb --no-sync --locale=C --auth=md5 --pwfile="$POSTGRES_PASSWORD_FILE" $POSTGRES_INITDB_ARGS
+  echo "$POSTGRES_PASSWORD" >/tmp/password
+  initdb --no-sync --locale=C --auth=md5 --pwfile=/tmp/password $POSTGRES_INITDB_ARGS
   echo "host all all all md5" >>"$PGDATA/pg_hba.conf"
   echo "CREATE DATABASE $POSTGRES_DB" | postgres --single -F postgres
 fi
@@ -63,7 +64,7 @@ export function writePostgresFiles(root: string): void {
   });
 }
 
-const SQL = 'PGPASSWORD="$(cat /run/secrets/db_password)" psql -qAt -v ON_ERROR_STOP=1';
+const SQL = 'psql "$DATABASE_URL" -qAt -v ON_ERROR_STOP=1';
 
 /**
  * `GET /cgi-bin/orders` responds with the version and the number of orders in the database.
@@ -91,19 +92,31 @@ exec /app/sql "INSERT INTO ledger VALUES ($QUERY_STRING) RETURNING n"
   });
 }
 
+/** Where the app above differs from examples/shop, whose Compose file it uses. */
+const OWN_COMMANDS: Readonly<Record<string, object>> = {
+  web: { healthcheck: { test: "wget -qO /dev/null http://127.0.0.1:3000/" } },
+  migrate: { command: "./migrate" },
+};
+
 /** Writes the override file with these services, and mounts the libraries into every service. */
 export function writeOverride(directory: string, overrides: Override): void {
   const all: Override["services"] = { web: {}, migrate: {}, db: {}, ...overrides.services };
   const services = Object.entries(all).map(([name, service]) => {
     const volumes = [...(service.volumes ?? []), `${LIBRARIES}:${LIBRARIES}:ro`];
-    return [name, { ...service, volumes }];
+    return [name, { ...OWN_COMMANDS[name], ...service, volumes }];
   });
   const text = JSON.stringify({ ...overrides, services: Object.fromEntries(services) });
   writeFiles(directory, { "compose.override.yml": text });
 }
 
 interface Override {
-  readonly services: Readonly<Record<string, { readonly volumes?: readonly string[] }>>;
+  readonly secrets?: object;
+  readonly services: Readonly<Record<string, ServiceOverride>>;
+}
+
+interface ServiceOverride {
+  readonly volumes?: readonly string[];
+  readonly secrets?: readonly string[];
 }
 
 export function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {

@@ -18,12 +18,14 @@ import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
+import { addKeys, listBlocks } from "../support/manual-blocks.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
 import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
 import { Server } from "../support/server.ts";
 import { DirectoryDisk, type ServerDisk } from "../support/server-disk.ts";
 import { pause, until } from "../support/wait.ts";
 import * as materials from "./materials.ts";
+import { openPage } from "./pages.ts";
 import { KEY_EXCHANGE } from "./ssh-server.ts";
 
 const ROOT = findPackageRoot();
@@ -34,6 +36,7 @@ const PAGE = ["operations/production.md", "guides/database.md"]
 const POLL_MS = 250;
 const PASSPHRASE = "open sesame 1234";
 export const DOMAIN = "shop.example";
+const DOMAINS = [DOMAIN, ...["www", "staging", "admin"].map((name) => `${name}.${DOMAIN}`)];
 export const DEADLINE_MS = 120_000;
 /** The servers' numbers. */
 export const ALL: readonly number[] = [1, 2, 3];
@@ -47,6 +50,11 @@ export function readBlocks(heading: string, language = "sh"): readonly string[] 
   expect(blocks, heading).not.to.have.length(0);
   return blocks.map(([, block = ""]) => block);
 }
+
+export const SHOP_COMPOSE = readFileSync(join(ROOT, "examples/shop/compose.yml"), "utf8");
+
+/** The shop's file with the lines that the page adds. */
+export const PRODUCTION_COMPOSE = addKeys(SHOP_COMPOSE, listBlocks(PAGE)[0]?.text ?? "");
 
 /** Like `until`, for a check that starts a program or makes a request. */
 export function poll<T>(
@@ -122,14 +130,14 @@ export class Site {
     const trust = "-o StrictHostKeyChecking=accept-new";
     materials.writeFiles(home, {
       "bin/ssh": `#!/bin/sh\nexec ${findHostTool("ssh")} ${ssh} ${trust} "$@"`,
-      "app/compose.yml": readBlocks("Deploy", "yaml").join(""),
-      hosts: `127.0.0.1 localhost\n${this.hosts.address(2)} ${DOMAIN}\n`,
+      "app/compose.yml": PRODUCTION_COMPOSE,
+      hosts: `127.0.0.1 localhost\n${this.hosts.address(2)} ${DOMAINS.join(" ")}\n`,
     });
     await this.hosts.make();
     await this.#addServers();
     await once(this.#relay.listen(80, this.outside), "listening");
     this.#pebble = new Pebble(this.outside);
-    this.#pebble.setHosts({ [DOMAIN]: this.outside });
+    this.#pebble.setHosts(Object.fromEntries(DOMAINS.map((name) => [name, this.outside])));
     this.authority = await this.#pebble.start(certificateSeconds);
   }
 
@@ -200,6 +208,20 @@ export class Site {
     await this.waitForManagers();
   }
 
+  /** Sets up the first server alone, as docs/operations/one-server.md does. */
+  async createOneServer(): Promise<void> {
+    const server = this.server(1);
+    const [, commands = ""] = openPage("operations/one-server.md")("Set up the server");
+    const install = commands.replace(/^[^]*^tar .*/m, `cd /run; ln -s ${ROOT} package`);
+    await server.sh(this.#withAddresses(install));
+    // This also accepts the server's host key.
+    await this.laptop(`skein --host ssh://root@10.0.0.1 swarm update ${this.#pebbleFlags}`);
+
+    // Pebble validates domains through the second server's address.
+    await this.hosts.renumber(2, 9);
+    await this.hosts.addAddress(1, this.hosts.address(2));
+  }
+
   /** Returns the output of the command on the first server. */
   async rebuild(): Promise<string> {
     const [command] = readBlocks("Rebuild the site");
@@ -240,7 +262,20 @@ export class Site {
   }
 
   async selectPebble(): Promise<void> {
-    await this.laptop(`skein swarm update ${this.#pebble?.flags.join(" ")}`);
+    await this.laptop(`skein swarm update ${this.#pebbleFlags}`);
+  }
+
+  get #pebbleFlags(): string {
+    return this.#pebble?.flags.join(" ") ?? "";
+  }
+
+  /** Replaces this site's paths and addresses by those that the pages show. */
+  withPageNames(output: string): string {
+    return output
+      .replaceAll(this.app, "/home/ada/shop")
+      .replaceAll(this.#bucket?.url ?? `${this.home}/bucket`, "s3:https://s3.example/shop")
+      .replaceAll(this.outside, "192.0.2.7")
+      .replaceAll(this.server(1).address, "10.0.0.1");
   }
 
   #withAddresses(script: string): string {

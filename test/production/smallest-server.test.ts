@@ -9,12 +9,13 @@ import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
+import { addKeys } from "../support/manual-blocks.ts";
 import { hasRestic } from "../support/s3-server.ts";
 import { Server } from "../support/server.ts";
 import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";
 import { pause } from "../support/wait.ts";
 import * as materials from "./materials.ts";
-import { DEADLINE_MS, readBlocks } from "./site.ts";
+import { DEADLINE_MS, SHOP_COMPOSE } from "./site.ts";
 
 const ROOT = findPackageRoot();
 const [, MEMORY_GB = 0, DISK_GB = 0] = (
@@ -26,6 +27,8 @@ const [, MEMORY_GB = 0, DISK_GB = 0] = (
 const SYSTEM_MB = 200;
 /** Each build adds a layer that neither compresses nor repeats. */
 const LAYER_MB = 100;
+const QUICK_UPDATES =
+  "{ replicas: 3, update_config: { order: start-first, parallelism: 0, monitor: 2s } }";
 const BUILDS = (3 * DISK_GB * 1000) / LAYER_MB;
 
 describe("the smallest server", function () {
@@ -54,7 +57,7 @@ describe("the smallest server", function () {
     return (await response.text()).trim();
   }
 
-  /** Deploys the production page's file, with a port in place of its domain. */
+  /** Deploys the shop's file, with a port in place of its domain. */
   async function deploy(stack: string, version: number, port: number): Promise<void> {
     const app = join(home, "app");
     const tables = ["orders", "ledger"].map((name) => `CREATE TABLE IF NOT EXISTS ${name} (n int)`);
@@ -63,12 +66,10 @@ describe("the smallest server", function () {
     const assets = `RUN busybox dd if=/dev/urandom of=/assets bs=1000000 count=${LAYER_MB}\n`;
     materials.writeFiles(app, {
       Dockerfile: readFileSync(join(app, "Dockerfile"), "utf8") + assets,
-      "compose.yml": readBlocks("Deploy", "yaml")
-        .join("")
-        .replaceAll("image: shop", `image: ${stack}`)
-        .replace("order: start-first", "order: start-first, parallelism: 0, monitor: 2s")
-        .replace(/ {2}labels: \{ skein\.domain.*/, `ports: ["${port}:3000"]`)
-        .replace(/, skein\.snapshot\.schedule: ".*"/, ""),
+      "compose.yml": addKeys(
+        SHOP_COMPOSE.replace(/^ +labels:\n +skein\.domain.*\n/m, ""),
+        `services: { web: { ports: ["${port}:3000"], deploy: ${QUICK_UPDATES} } }`,
+      ),
     });
     await skein(`stack deploy ${stack}`);
     expect(await request("orders", port)).to.equal(`version ${version}, 0 orders`);

@@ -4,7 +4,7 @@
 import { until } from "./wait.ts";
 
 /** Commands that only read. They are repeated until the cluster has reached the state shown. */
-const READ_ONLY = /^(curl|skein (status|ps|logs|explain|exec|node ls|volume ls))\b/;
+const READ_ONLY = /^(curl|skein (status|ls|ps|logs|explain|exec|node ls|volume ls))\b(?!.* POST )/;
 const CONVERGE_MS = 60_000;
 
 export interface TranscriptStep {
@@ -55,7 +55,29 @@ export function isShownBy({ output }: TranscriptStep, printed: string): boolean 
   return new RegExp(`^${lines.join("")}$`).test(text === "" ? "" : `${text.trimEnd()}\n`);
 }
 
+/** A page shows one real value of these, and any other matches it. */
+const VARYING = [
+  / {2,}/, // the padding of a table
+  /\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?/,
+  /(?:less than a|\d+) (?:second|minute|hour)s?(?= ago| {2})/,
+  /\b\d+(?:\.\d+)? (?:ms|[kMG]i?B)\b/,
+  /\b\d+\.\d+ s\b/,
+  /\b[1-9]\d*(?=(?: of \d+)? (?:requests|on the old version))/,
+];
+/** The ID of an object or an image. The page's own must have a digit. */
+const SHOWN_ID = /\b(?=[a-z]*\d)(?:[a-z0-9]{25}|[a-z0-9]{12}|[a-f0-9]{8})\b/;
+const WILDCARDS: readonly (readonly [shown: RegExp, printed: string])[] = [
+  [/…/, ".*"],
+  ...VARYING.map((pattern) => [pattern, pattern.source] as const),
+  [SHOWN_ID, "[a-z0-9]{8,25}"],
+];
+const TOKEN = new RegExp(`${WILDCARDS.map(([{ source }]) => `(${source})`).join("|")}|.`, "g");
+
 function toPattern(line: string): string {
-  const parts = line.trimEnd().split("…");
-  return parts.map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join(".*");
+  return [...line.trimEnd().matchAll(TOKEN)]
+    .map(([text, ...groups]) => {
+      const wildcard = WILDCARDS[groups.findIndex((group) => group !== undefined)];
+      return wildcard?.[1] ?? text.replace(/[.*+?^${}()|[\]\\]/, "\\$&");
+    })
+    .join("");
 }

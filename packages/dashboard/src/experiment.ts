@@ -1,6 +1,6 @@
 /**
  * An experiment is data: a question, steps, and what to learn from it. Whoever teaches can write
- * one in YAML (docs/guides/fault-injection.md). The page and `skein learn` play it on the real
+ * one in YAML (docs/reference/chaos.md). The page and `skein learn` play it on the real
  * cluster.
  */
 export interface Experiment {

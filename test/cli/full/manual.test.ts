@@ -1,23 +1,24 @@
-/** Runs the `console` blocks of the guides and the operations pages. */
+/** Runs the `console` blocks of the pages whose examples need no more than a local cluster. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { skip } from "@skein/common/system/skip.testing";
+import { FIRST_PAGE, SHOP_PAGES, STANDBY_PAGE } from "../../production/guides/shop-pages.ts";
 import { selectRows } from "../../support/tier.ts";
 import { ManualShell } from "../support/manual-shell.ts";
 
 /** This page changes the cluster's nodes, so it runs last. */
 const NODES = "docs/operations/nodes.md";
 
-/**
- * The second page restores the first one's file as another cluster. In the full tier,
- * backup.test.ts runs their commands.
- */
-const BACKUP = ["docs/operations/backup.md", "docs/operations/restore.md"];
+/** It restores its own backup as another cluster. In the full tier, backup.test.ts does that. */
+const BACKUP = ["docs/reference/backups.md"];
 
-/** These have their own tests: cdn-guide.test.ts, and test/hosts/three-machines.test.ts. */
-const SEPARATE = ["docs/guides/cdn.md", "docs/guides/local-cluster.md"];
+/** See cdn-guide.test.ts, test/hosts/three-machines.test.ts and test/production/guides.test.ts. */
+const SEPARATE = [
+  ...["guides/cdn.md", "guides/local-cluster.md"],
+  ...[FIRST_PAGE, ...SHOP_PAGES, STANDBY_PAGE],
+].map((path) => `docs/${path}`);
 
-const SHARED = ["docs/guides", "docs/operations"]
+const SHARED = ["docs/guides", "docs/operations", "docs/reference"]
   .flatMap((directory) => readdirSync(directory).map((name) => `${directory}/${name}`))
   .filter((path) => ![NODES, ...BACKUP, ...SEPARATE].includes(path))
   .filter((path) => readFileSync(path, "utf8").includes("```console"));

@@ -7,14 +7,14 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { WebSocketServer } from "ws";
 
 const POOL_SIZE = 2;
 const MESSAGE_INTERVAL_MS = 500;
 const IDENTITY = `${process.env["SERVER"]} ${randomUUID().slice(0, 8)}`;
-const PGPASSWORD = readFileSync("/run/secrets/db_password", "utf8");
+const DATABASE = `${process.env["DATABASE_URL"]}?keepalives=0`;
 
 /** One `psql`, which exits at its first error. */
 class Connection {
@@ -31,8 +31,8 @@ class Connection {
   }
 
   #connect(): ChildProcessWithoutNullStreams {
-    const args = ["-qAt", "-v", "ON_ERROR_STOP=1", "-d", "keepalives=0"];
-    const psql = spawn("psql", args, { env: { ...process.env, PGPASSWORD } });
+    const args = ["-qAt", "-v", "ON_ERROR_STOP=1", "-d", DATABASE];
+    const psql = spawn("psql", args);
     let errors = "";
     psql.stdin.on("error", () => undefined);
     psql.stdout.on("data", () => this.#finish());

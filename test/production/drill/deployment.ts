@@ -3,8 +3,9 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { addKeys } from "../../support/manual-blocks.ts";
 import { writeApp, writeFiles, writeOverride } from "../materials.ts";
-import { DATABASE_AT, readBlocks, type Site } from "../site.ts";
+import { DATABASE_AT, PRODUCTION_COMPOSE, type Site } from "../site.ts";
 
 /** Without a unique constraint, so that it shows a duplicate. */
 const MIGRATION = "CREATE TABLE IF NOT EXISTS posts (number integer)";
@@ -24,12 +25,11 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
     volumes: [`${process.execPath}:/bin/node:ro`, `${getArrivalsFile(site)}:/arrivals`],
   };
   // The database must restart without a leader, which a volume with a standby does not.
-  const compose = readBlocks("Deploy", "yaml")
-    .join("")
-    .replace(
-      /labels: \{.* skein\.snapshot\..*/,
-      `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`,
-    );
+  const placement = `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`;
+  const compose = addKeys(
+    PRODUCTION_COMPOSE.replace(/^.* skein\.snapshot\.schedule: .*\n/m, ""),
+    `services: { db: { deploy: { ${placement} } } }`,
+  );
   writeFiles(site.app, {
     "compose.yml": compose,
     serve: "#!/bin/sh\nexec node app.cjs\n",

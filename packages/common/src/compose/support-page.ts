@@ -50,7 +50,7 @@ Values that Docker Compose interprets differently:
 | \`VERSION: 3.10\`, \`MASK: 022\`, \`BIG: 1e3\` | as it is written | 3.1, 18, 1000 |
 | \`DEBUG: True\` | True | true |
 | \`$2y$05$…\`, \`$apr1$…\`: a password hash | literal text | variables, mostly empty |
-| no \`restart\` | [restarted](../guides/stacks.md#programs-that-exit) if it fails | stays ended |
+| no \`restart\` | [restarted](stacks.md#programs-that-exit) if it fails | stays ended |
 | \`replicas: 010\` | 10 | 8 |
 | \`KEY= # note\` in an env file | empty, with a comment | \`# note\` |
 | \`command: a x && b\`, or another shell operator | \`a\` gets it all | \`a\` gets only \`x\` |

@@ -1,6 +1,6 @@
 /**
  * The site is what a stack answers at its published HTTP ports and domains. A deployment stores
- * what the leader has seen of it (docs/guides/trials.md). Needs command version 17.
+ * what the leader has seen of it (docs/reference/deployments.md). Needs command version 17.
  */
 import * as v from "valibot";
 import { count, type Decoded, flag, shortText } from "../schema.ts";

@@ -1,4 +1,6 @@
-/** The trial of a service's new version (docs/guides/trials.md). Needs command version 16. */
+/**
+ * The trial of a service's new version (docs/reference/deployments.md). Needs command version 16.
+ */
 import * as v from "valibot";
 import { count, type Decoded } from "../schema.ts";
 

@@ -2,7 +2,6 @@
 import os
 import signal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 import psycopg2
 
@@ -11,8 +10,7 @@ idle = []
 
 
 def connect():
-    password = Path("/run/secrets/db_password").read_text()
-    connection = psycopg2.connect(password=password, connect_timeout=3)
+    connection = psycopg2.connect(connect_timeout=3)
     connection.autocommit = True
     return connection
 

@@ -30,6 +30,13 @@ describe("reasons to wait", () => {
     expect(lines).to.deep.equal(["job: waiting for job.0"]);
   });
 
+  it("name a dependency that starts, without a remedy", () => {
+    const reasons = new WaitReasons("web");
+    const waiting = { cause: "dependency", reason: "waiting for db to be healthy (0 of 1)" };
+    const lines = [0, 3000].flatMap((now) => reasons.check(now, waiting, [problem("pending")]));
+    expect(lines).to.deep.equal(["web: waiting for db to be healthy (0 of 1)"]);
+  });
+
   it("are printed once each, and five at most", () => {
     const reasons = new WaitReasons("web");
     const lines = ["web: a", "  Remedy: skein explain web"];

@@ -10,8 +10,9 @@ const REASON_DELAY_MS = 3000;
 /** The most reasons that one wait prints. They contain counts, which may keep changing. */
 const REASONS_MAX = 5;
 /** For these causes the service lists a problem, which has a remedy. */
-const REMEDIED = ["no-node", "dependency", "limits-unsupported", "majority"];
-const AWAITED = ["running-job", "node-down"];
+const REMEDIED = ["no-node", "limits-unsupported", "majority"];
+/** These waits are part of an ordinary rollout, so they need no remedy. */
+const AWAITED = ["dependency", "running-job", "node-down"];
 
 export class WaitReasons {
   readonly #name: string;

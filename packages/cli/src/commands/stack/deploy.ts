@@ -1,8 +1,10 @@
 /** `skein stack deploy`: builds the images, sends the stack, and waits for the result. */
 import type { DeployedStack } from "@skein/common/api/skein-responses";
 import { mapAt } from "@skein/common/compose/tree";
+import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
 import { validateStackName } from "@skein/common/model/stack";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
+import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
@@ -174,12 +176,22 @@ async function buildStackImages(
     };
     use(name);
     if (flags.build === false) continue;
+
     // `--plan` rebuilds no existing image. It builds a missing one, or the cluster would pull it.
-    const inspect = { method: "GET", path: `/images/${name}/json` } as const;
-    const isReused = flags.plan === true && (await api.call(inspect)).ok;
-    if (isReused)
+    const existing = flags.plan === true ? await findPinnedImage(api, name) : undefined;
+    if (existing !== undefined)
       printNotice(`${name} would be built first, which may update ${services.join(", ")}`);
-    else use((await buildImage(api, build, {})).Pinned);
+    use(existing ?? (await buildImage(api, build, {})).Pinned);
   }
   return images;
+}
+
+/** The name that a build of the same image returns. With another, a plan would show a change. */
+async function findPinnedImage(api: ApiClient, name: string): Promise<string | undefined> {
+  const found = await api.call({ method: "GET", path: `/images/${name}/json` });
+  if (!found.ok) return undefined;
+
+  const reference = parseImageReference(name);
+  const digest = textAt(found.value, "Descriptor", "digest");
+  return reference && digest !== "" ? `${formatImageTag(reference)}@${digest}` : name;
 }

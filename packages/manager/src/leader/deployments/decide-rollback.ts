@@ -1,6 +1,6 @@
 /**
- * Decides what an automatic rollback does with each service. The table in docs/guides/rollbacks.md
- * has the same cases.
+ * Decides what an automatic rollback does with each service. The table in
+ * docs/reference/deployments.md has the same cases.
  *
  * Invariants:
  *   L4. It undoes only the deployment's changes, and none that a user made by hand.

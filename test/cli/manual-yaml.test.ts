@@ -1,0 +1,128 @@
+/**
+ * Loads and plans every Compose file and fragment of the manual with `skein stack deploy --plan`.
+ * A fragment is added to the page's file so far, which begins as that of examples/shop.
+ */
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { parseExperiment } from "@skein/cli/dashboard/experiment-file";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
+import { expect } from "chai";
+import { parseDocument } from "yaml";
+import { findFiles } from "../../scripts/test/find-files.ts";
+import { requestApi } from "../support/api-client.ts";
+import { FakeCluster } from "../support/fake-cluster.ts";
+import { computeDigest } from "../support/image.ts";
+import { addKeys, type Block, listBlocks } from "../support/manual-blocks.ts";
+
+const SKEIN = resolve("packages/cli/bin/skein");
+
+const PAGES = findFiles("README.md", "docs/**/*.md", "examples/**/*.md").filter((path) =>
+  readFileSync(path, "utf8").includes("```yaml"),
+);
+
+const IMAGES = [
+  ...["web", "migrate", "api", "worker", "report"].map((name) => `shop-${name}:latest`),
+  ...["staging-web:latest", "staging-migrate:latest", "postgres-ha:latest"],
+  ...["postgres:17-trixie", "postgres:18-trixie", "node:22-alpine", "node:24-alpine"],
+  ...["traefik:v3.7", "prom/prometheus:latest"],
+];
+
+/** What the pages' commands and text ask the reader to create. The shop is in the home directory. */
+const VARIABLES = [
+  "DB_PASSWORD",
+  "DB_ADMIN_PASSWORD",
+  "MAIL_PASSWORD",
+  "PAYMENT_KEY",
+  "SECRET_KEY",
+];
+const FILES = {
+  ".env": VARIABLES.map((name) => `${name}=sesame\n`).join(""),
+  "app.env": "CURRENCY=EUR\n",
+  ".npmrc": "fund=false\n",
+  "prices.json": "{}\n",
+  "public/index.html": "Welcome\n",
+  "../staff.htpasswd": "ann:$apr1$abcdefgh$h9FWgUz3n9YxylKLlR5SQ/\n",
+};
+const CERTIFICATE =
+  "req -x509 -newkey ed25519 -nodes -keyout shop.pem -out shop.pem -subj /CN=shop.example";
+
+describe("the manual's YAML blocks", function () {
+  this.timeout(120_000);
+  let cluster: FakeCluster;
+  let home: string;
+  let shop: string;
+
+  const run = (program: string, args: readonly string[], cwd = shop) => {
+    const SKEIN_HOST = `unix://${cluster.managers[0]?.socket}`;
+    const env = { PATH: process.env["PATH"], HOME: home, SKEIN_HOST };
+    return promisify(execFile)(program, args, { cwd, env });
+  };
+
+  before(async () => {
+    home = mkdtempSync(join(tmpdir(), "skein-manual-"));
+    shop = join(home, "shop");
+    cluster = await FakeCluster.start(1, 0);
+    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
+    for (const name of IMAGES) {
+      const id = computeDigest(Buffer.from(name));
+      const variants = [{ platform: "linux/amd64", manifest: id, config: id, bytes: 1 }];
+      const image = { id, names: [name], origins: [], variants, blobs: [] };
+      cluster.apply({ kind: "change-images", change: { action: "put", image } });
+    }
+    const body = { Name: "proxy", Driver: "overlay" };
+    await requestApi(cluster.managers[0]?.socket ?? "", "POST /networks/create", { body });
+    await run("openssl", CERTIFICATE.split(" "), home);
+  });
+  after(async () => {
+    await cluster?.close();
+    rmSync(home, { recursive: true, force: true });
+  });
+
+  beforeEach(() => {
+    rmSync(shop, { recursive: true, force: true });
+    cpSync("examples/shop", shop, { recursive: true });
+    cpSync("examples/postgres-ha", join(shop, "postgres-ha"), { recursive: true });
+    mkdirSync(join(shop, "public"));
+    for (const [name, text] of Object.entries(FILES)) writeFileSync(join(shop, name), text);
+  });
+
+  async function plan(...files: readonly string[]): Promise<void> {
+    const args = ["stack", "deploy", "--plan", "--no-build", "--resolve-image", "never"];
+    const { stdout, stderr } = await run(SKEIN, [
+      ...args,
+      ...files.flatMap((file) => ["-c", file]),
+    ]);
+    expect(stdout).to.include("+ service ");
+    expect(stderr).not.to.match(/ignored|not set|no effect|unknown/i);
+  }
+
+  async function check({ text, file }: Block): Promise<void> {
+    const document = parseDocument(text);
+    expect(document.errors).to.deep.equal([]);
+
+    // test/production/daily-work.test.ts runs the workflow, and test/real-programs Prometheus.
+    if (document.has("jobs") || document.has("scrape_configs")) return;
+    if (document.has("question"))
+      return void expect(parseExperiment(text)).to.include({ ok: true });
+    if (file?.startsWith("examples/")) return plan(resolve(file));
+
+    const compose = join(shop, "compose.yml");
+    if (file === undefined) writeFileSync(compose, addKeys(readFileSync(compose, "utf8"), text));
+    else writeFileSync(join(shop, file), text);
+    return plan(...new Set(["compose.yml", file ?? "compose.yml"]));
+  }
+
+  for (const path of PAGES) {
+    it(path, async () => {
+      const blocks = listBlocks(readFileSync(path, "utf8"));
+      for (const block of blocks.filter(({ language }) => language === "yaml")) {
+        await check(block).catch((error: Error) => {
+          throw new Error(`${path}:${block.line}: ${error.message}`);
+        });
+      }
+    });
+  }
+});
