@@ -143,7 +143,9 @@ function signalSelected(select: () => ProcessSelection, signal: FaultSignal): re
     const pids = listSelected(select(), seen).filter((pid) => !seen.has(pid));
     for (const pid of pids) {
       seen.add(pid);
-      if (killProcess(pid, signal)) signalled.push(pid);
+      // Once a task's first process has died, its node may kill the others sooner.
+      const isHit = killProcess(pid, signal) || (signal === "SIGKILL" && !isPidAlive(pid));
+      if (isHit) signalled.push(pid);
     }
     // What a resumed process starts is already running.
     if (pids.length === 0 || signal === "SIGCONT") break;
