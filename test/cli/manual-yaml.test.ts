@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { parseExperiment } from "@skein/cli/dashboard/experiment-file";
+import { bundleId } from "@skein/common/ids";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { parseDocument } from "yaml";
@@ -30,7 +31,7 @@ const IMAGES = [
   ...["traefik:v3.7", "prom/prometheus:latest"],
 ];
 
-/** What the pages' commands and text ask the reader to create. The shop is in the home directory. */
+/** What the pages ask the reader to create. The shop is in the home directory. */
 const VARIABLES = [
   "DB_PASSWORD",
   "DB_ADMIN_PASSWORD",
@@ -72,6 +73,8 @@ describe("the manual's YAML blocks", function () {
       const image = { id, names: [name], origins: [], variants, blobs: [] };
       cluster.apply({ kind: "change-images", change: { action: "put", image } });
     }
+    const bundle = { bundleId: bundleId("site"), digest: "0".repeat(64), bytes: 1, by: "" };
+    cluster.apply({ kind: "put-bundle", ...bundle });
     const body = { Name: "proxy", Driver: "overlay" };
     await requestApi(cluster.managers[0]?.socket ?? "", "POST /networks/create", { body });
     await run("openssl", CERTIFICATE.split(" "), home);

@@ -1,6 +1,7 @@
 /**
  * Follows the guides as a reader would, with examples/shop on one server. It adds each YAML block
  * to the Compose file, runs each `console` block, and compares the output with the page's.
+ * `SKEIN_TEST_VERBOSE=1` prints the output. A `--grep` for some pages must also match the first.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

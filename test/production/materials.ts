@@ -17,7 +17,7 @@ export const HAS_POSTGRES = fs.existsSync(`${POSTGRES_BIN}/postgres`);
  */
 export const LIBRARIES = `/lib/${machine()}-linux-gnu`;
 
-const PROGRAMS = "postgres initdb psql pg_dump pg_restore pg_isready".split(" ");
+const PROGRAMS = "postgres initdb createdb dropdb psql pg_dump pg_restore pg_isready".split(" ");
 const TOOLS = "cat chmod chown date grep httpd ls mv rm sh su sync tail wget xargs".split(" ");
 /** Like the published image, it creates the database at the first start. */
 const START = `#!/bin/sh -e

@@ -14,7 +14,7 @@ export function listBlocks(page: string): readonly Block[] {
   return [...page.matchAll(/^( *)```(\w*)\n(.*?)^\1```/gms)].map((match) => {
     const [, indent = "", language = "", indented = ""] = match;
     const text = indented.replace(new RegExp(`^${indent}`, "gm"), "");
-    const file = /^# (\S*\.\w+)\n/.exec(text)?.[1];
+    const file = /^# (\S+)\n/.exec(text)?.[1];
     return { language, text, file, line: page.slice(0, match.index).split("\n").length };
   });
 }

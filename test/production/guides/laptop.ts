@@ -73,6 +73,7 @@ export class Laptop {
     const printed = await this.#site.laptop(`set +e\n${command}\nprintf '\\0%s' $?`);
     const [output = "", exitCode = ""] = this.#site.withPageNames(printed).split("\0");
     this.#exitCode = exitCode;
+    if (process.env["SKEIN_TEST_VERBOSE"] === "1") console.log(`$ ${command}\n${output}`);
     if (exitCode === "0" || mayFail) return output;
     throw new Error(`${command} exited with ${exitCode}:\n${output}`);
   }
