@@ -28,6 +28,7 @@ services:
 
   db:
     image: postgres:17-trixie
+    restart: always
     environment:
       POSTGRES_DB: shop
       POSTGRES_PASSWORD: ${DB_PASSWORD:?}

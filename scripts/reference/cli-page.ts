@@ -16,7 +16,7 @@ See also the [environment variables](environment.md) and [labels](labels.md).
 The exit code is 0 on success, 1 on failure, 2 for an invalid command line, 70 for a bug and 130
 after Ctrl-C. \`skein up\` exits with 0 after Ctrl-C if the cluster was ready.
 \`skein exec\` exits with the code of its command. \`skein node update --wait\` also uses
-[3 and 4](../operations/nodes.md#drain-a-node-for-maintenance).
+[3 and 4](nodes.md#drains).
 Results go to standard output, and progress and notices to standard error.
 With \`--json\`, standard output has only JSON; \`skein logs\` prints one object per line.`;
 

@@ -28,6 +28,8 @@ describe("the guides, with the shop on one server", function () {
 
   async function startAgain(): Promise<void> {
     laptop.copyShop();
+    // A real server lacks the laptop's files.
+    await site.server(1).sh(`mount -t tmpfs none ${site.app}`);
     await site.laptop("skein stack rm --volumes --yes shop\nskein deploy");
   }
 
