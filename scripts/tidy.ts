@@ -15,7 +15,7 @@ import {
   TEST_MAP_PAGE,
 } from "./tidy/check-layout.ts";
 import { checkPages } from "./tidy/check-pages.ts";
-import { checkHistory, checkLengths } from "./tidy/check-prose.ts";
+import { checkHistory, checkLengths, checkSourceVersions } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
 import { type Import, listImports } from "./tidy/imports.ts";
@@ -38,12 +38,11 @@ const production = files.filter(
   (path) => /^packages\/.*\.tsx?$/.test(path) && zoneOf(path) !== "test",
 );
 const sources = new Map(production.map((path) => [path, read(path)]));
+const versions = RELEASES.map(({ version }) => version);
 findings.push(
   ...checkPages({ pages, exists: existsSync, packaged: JSON.parse(read("package.json")).files }),
-  ...checkHistory(
-    pages,
-    RELEASES.map(({ version }) => version),
-  ),
+  ...checkHistory(pages, versions),
+  ...checkSourceVersions(sources, versions),
   ...checkLengths(pages),
   ...checkLayers(production),
   ...checkMap(findFiles("packages/*/src/**"), read(MAP_PAGE)),

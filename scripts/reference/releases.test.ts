@@ -1,4 +1,7 @@
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
+import { formatFeatureRelease } from "@skein/common/api/feature-releases";
+import { CAPABILITIES } from "@skein/common/model/capabilities";
+import { FEATURES, type Feature } from "@skein/common/model/features";
 import { expect } from "chai";
 import { RELEASES as RELEASED_BUILDS } from "../../test/support/last-release.ts";
 import { readSource } from "./names.ts";
@@ -24,6 +27,26 @@ describe("the table of releases", () => {
       listed.map(({ COMMAND_VERSION }) => COMMAND_VERSION),
       remedy,
     ).to.deep.equal(RELEASED_BUILDS.map(({ commandVersion }) => commandVersion));
+  });
+
+  const names = RELEASES.map(({ version, build = 1 }) =>
+    build === 1 ? version : `${version} build ${build}`,
+  );
+
+  it("agrees with the release that messages name for each feature", () => {
+    for (const [feature, version] of Object.entries(FEATURES)) {
+      const first = RELEASES.findIndex(
+        ({ formats }) => (formats["COMMAND_VERSION"] ?? 0) >= version,
+      );
+      const named = formatFeatureRelease(feature as Feature);
+      expect(named, "Add the release to feature-releases.ts").to.equal(
+        `Skein ${names[first]} or later`,
+      );
+    }
+  });
+
+  it("has the release that messages name for each capability", () => {
+    expect(names).to.include.members(Object.values(CAPABILITIES));
   });
 
   it("has at most one unreleased version, which adds at most one command version", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { checkHistory, checkLengths } from "./check-prose.ts";
+import { checkHistory, checkLengths, checkSourceVersions } from "./check-prose.ts";
 
 describe("tidy of history", () => {
   const VERSIONS = ["0.1.0", "0.1.0", "0.2.0", "0.13.0", "0.14.0"];
@@ -32,6 +32,21 @@ describe("tidy of history", () => {
     const all = [...paths, "CHANGELOG.md", "docs/operations/versions.md"];
     expect(all.filter((path) => findLines("0.2.0", path).length > 0)).to.deep.equal(paths);
   });
+});
+
+describe("tidy of versions in the source", () => {
+  const findLines = (text: string) =>
+    checkSourceVersions(new Map([["a.ts", `\n${text}`]]), ["0.1.0", "0.9.0", "0.16.0"]).map(
+      ({ line }) => line,
+    );
+
+  for (const text of ['"it needs Skein 0.10.0"', "// Absent before 0.3.0.", "// Until 0.17.0"]) {
+    it(`refuses ${text}`, () => expect(findLines(text)).to.deep.equal([2]));
+  }
+
+  for (const text of ["// 0.9.0 and 0.16.0", "// restic 0.14.0", '"10.0.3.0", 0.0.4 and 28.2.0']) {
+    it(`accepts ${text}`, () => expect(findLines(text)).to.deep.equal([]));
+  }
 });
 
 describe("tidy of page lengths", () => {

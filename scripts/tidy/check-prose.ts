@@ -1,4 +1,4 @@
-/** Checks that pages stay short, and that they leave history to the pages that are for it. */
+/** Checks that pages stay short, and which versions of Skein the pages and the source name. */
 import { compareVersions } from "../reference/releases.ts";
 import { withoutCodeBlocks } from "./check-pages.ts";
 import type { Finding } from "./finding.ts";
@@ -34,22 +34,47 @@ export function checkHistory(pages: Pages, versions: readonly string[]): readonl
   // Development builds had the numbers between the releases.
   const isPast = (version: string): boolean =>
     compareVersions(first, version) <= 0 && compareVersions(version, current) < 0;
-  const findPast = (line: string): readonly string[] =>
-    [...line.matchAll(VERSION)]
-      .filter((match) => isPast(match[0]) && !OTHER_PROGRAM.test(line.slice(0, match.index)))
-      .map(([version]) => version);
-  return [...pages]
-    .filter(([path]) => !HISTORY_PAGES.includes(path))
-    .flatMap(([path, text]) =>
-      text.split("\n").flatMap((line, at) =>
-        findPast(line).map((version) => ({
-          path,
-          line: at + 1,
-          rule: "past-release",
-          advice: `${version} is a past release: describe the present, or use ${HISTORY_PAGES[0]}`,
-        })),
+  return findVersions(pages)
+    .filter(({ path, version }) => !HISTORY_PAGES.includes(path) && isPast(version))
+    .map(({ version, ...place }) => ({
+      ...place,
+      rule: "past-release",
+      advice: `${version} is a past release: describe the present, or use ${HISTORY_PAGES[0]}`,
+    }));
+}
+
+/** The product's messages and comments name only `versions`, since users can install no other. */
+export function checkSourceVersions(
+  sources: Pages,
+  versions: readonly string[],
+): readonly Finding[] {
+  const [first = "", current = ""] = [versions[0], versions.at(-1)];
+  const isSkeins = (version: string): boolean =>
+    compareVersions(first, version) <= 0 &&
+    Number.parseInt(version, 10) <= Number.parseInt(current, 10);
+  return findVersions(sources)
+    .filter(({ version }) => isSkeins(version) && !versions.includes(version))
+    .map(({ version, ...place }) => ({
+      ...place,
+      rule: "unreleased-version",
+      advice: `${version} is no release: name one from scripts/reference/releases.ts`,
+    }));
+}
+
+interface NamedVersion extends Pick<Finding, "path" | "line"> {
+  readonly version: string;
+}
+
+function findVersions(texts: Pages): readonly NamedVersion[] {
+  return [...texts].flatMap(([path, text]) =>
+    text
+      .split("\n")
+      .flatMap((line, at) =>
+        [...line.matchAll(VERSION)]
+          .filter(({ index }) => !OTHER_PROGRAM.test(line.slice(0, index)))
+          .map(([version]) => ({ path, line: at + 1, version })),
       ),
-    );
+  );
 }
 
 /** Counts words as `wc -w` does, with the bars of tables. Examples and their output are free. */

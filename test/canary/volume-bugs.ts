@@ -1,4 +1,4 @@
-/** Bugs planted in the handling of volumes. Most are how Skein behaved before 0.4.0. */
+/** Bugs planted in the handling of volumes. Most are how Skein behaved before 0.9.0. */
 import type { PlantedBug } from "./planted-bug.ts";
 
 const STORE = "packages/manager/src/store/volumes";

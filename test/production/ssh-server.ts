@@ -63,7 +63,7 @@ const SSH_CONFIG = [
   "UserKnownHostsFile /run/known_hosts",
 ].join("\n");
 
-/** The two programs called skein fail as a release up to 0.6.0 does, and as one without Node.js. */
+/** The two programs called skein fail as a release up to 0.2.0 does, and as one without Node.js. */
 const FILES = {
   "/run/sshd_config": SSHD_CONFIG,
   "/etc/ssh/ssh_config": SSH_CONFIG,

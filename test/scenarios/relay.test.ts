@@ -463,7 +463,7 @@ describe("a node that is short of CPU", () => {
   });
 });
 
-/** A data plane's frame links. One that does not sweep replaces no link, as before 0.6.0. */
+/** A data plane's frame links. One that does not sweep replaces no link, as before 0.9.0. */
 function frameHost(world: World, host: string, other: string, sweeps: boolean) {
   const { self, clock, network } = world.join(host, "worker");
   const reach = new RelayNetwork({

@@ -1,11 +1,7 @@
 /** Plays the nodes of a `FakeCluster` in what concerns volume sets. */
 import { must } from "@skein/common/assert";
 import type { Node } from "@skein/common/model/node";
-import {
-  SNAPSHOTS_CAPABILITY,
-  VOLUME_JOBS_CAPABILITY,
-  type VolumeJobResult,
-} from "@skein/common/model/volume-job";
+import { type VolumeJobResult } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { listNodeJobs } from "@skein/manager/leader/volumes/sets/jobs";
 import { planJobResult } from "@skein/manager/leader/volumes/sets/results";
@@ -22,7 +18,7 @@ const getSession = ({ id, status }: Node) => ({
 export async function createSetService(cluster: FakeCluster, name: string): Promise<void> {
   const { view } = cluster.store;
   for (const node of view.nodes.list()) {
-    const namespaces = ["mounts", VOLUME_JOBS_CAPABILITY, SNAPSHOTS_CAPABILITY];
+    const namespaces = ["mounts", "volume-jobs", "volume-snapshots"];
     const description = { ...node.description, namespaces };
     cluster.apply({ kind: "describe-node", ...getSession(node), description });
   }

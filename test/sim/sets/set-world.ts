@@ -2,10 +2,8 @@
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
-import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
 import type { Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok } from "@skein/common/result";
-import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import type { Manager } from "@skein/manager/manager";
 import type { AccessResolver } from "@skein/manager/replication/dependencies";
 import type { RunSpec } from "@skein/worker/engine/engine";
@@ -208,7 +206,7 @@ export class SetWorld {
     const open = ({ mounts = [] }: RunSpec): readonly Directory[] =>
       mounts.flatMap((mount) => (mount.kind === "volume" ? disk.open(mount.name) : []));
     machine.workload = {
-      capabilities: [VOLUME_JOBS_CAPABILITY, SNAPSHOTS_CAPABILITY, LOCAL_RESTARTS_CAPABILITY],
+      capabilities: ["volume-jobs", "volume-snapshots", "local-restarts"],
       prepare: (spec) => {
         this.#mounts.delete(spec.taskId);
         open(spec);

@@ -7,7 +7,6 @@ import type { Log } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { RefusalCause } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
-import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDeps } from "@skein/manager/replication/dependencies";
 import { openRaftStorage } from "@skein/manager/wal/open-storage";
@@ -443,9 +442,6 @@ function describe(
     controlAddress: `${config.address}:${config.controlPort}`,
     dataAddress: `${config.address}:${config.dataPort}`,
     hostKey: `${boots}:${config.name}`,
-    namespaces: [
-      LEASES_CAPABILITY,
-      ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : []),
-    ],
+    namespaces: ["leases", ...(workload ? ["mounts", ...(workload.capabilities ?? [])] : [])],
   };
 }

@@ -233,7 +233,7 @@ function explainNoCommand(detail: string): string {
 function explainNoRelay(status: string | undefined, unusableSocket?: string): string {
   const [cause, remedy] =
     status === "2"
-      ? ["the server's skein is older than 0.7.0", "Upgrade it"]
+      ? ["the server's skein is older than 0.9.0", "Upgrade it"]
       : [
           "skein or its Node.js is not on the PATH of a non-interactive login",
           "Link skein and node into /usr/local/bin",

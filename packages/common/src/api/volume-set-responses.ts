@@ -44,7 +44,7 @@ export const listedSetSchema = v.object({
       retiredAt: v.number(),
       /** It was a standby, which no task has written to. */
       isStandby: v.boolean(),
-      /** It is the standby again once a service asks for snapshots. Absent before 0.10.0. */
+      /** It is the standby again once a service asks for snapshots. Absent before 0.14.6. */
       isUnused: v.exactOptional(v.boolean()),
       /** A move has left it, and a promotion uses it until the new standby has a snapshot. */
       isStandIn: v.exactOptional(v.boolean()),

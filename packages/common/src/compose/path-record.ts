@@ -21,7 +21,7 @@ const storedPathSchema = v.object({
   digest: v.exactOptional(v.string()),
   /** How many files a bundle has. Absent if an earlier release sent it. */
   files: v.exactOptional(v.number()),
-  /** Of a volume's tracked files when it was filled, or "". Absent if deployed before 0.12.0. */
+  /** Of a volume's tracked files when it was filled, or "". Absent if deployed before 0.14.6. */
   tracked: v.exactOptional(v.string()),
 });
 export type StoredPath = Decoded<typeof storedPathSchema>;

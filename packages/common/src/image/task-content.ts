@@ -3,8 +3,6 @@ import { parseBundleReference } from "../bundle/reference.ts";
 import type { TaskSpec } from "../model/service.ts";
 import { parsePinnedImage } from "./reference.ts";
 
-/** In a node's `namespaces`: its worker prefetches bundles too. */
-export const PREFETCH_CAPABILITY = "prefetch";
 /** A node keeps what it has prefetched for this long. The leader asks again while it needs it. */
 export const PREFETCH_HOLD_MS = 120_000;
 

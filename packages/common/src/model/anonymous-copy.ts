@@ -4,9 +4,6 @@ import type { Decoded } from "../schema.ts";
 import { splitLabelList } from "./labels/values.ts";
 import { VOLUME_NAME_MAX } from "./volume.ts";
 
-/** In `namespaces`: the node keeps such copies. */
-export const ANONYMOUS_COPIES_CAPABILITY = "anonymous-copies";
-
 export const anonymousCopySchema = v.object({
   id: v.string(),
   /** "db.1" */

@@ -11,9 +11,6 @@ import type { Labels } from "./labels/row.ts";
 import { SERVICE_RESPONSE_HEADERS_MAX } from "./limits.ts";
 import { findPathOutside } from "./password-paths.ts";
 
-/** In a node's `namespaces`: it applies these labels. */
-export const HTTP_LABELS_CAPABILITY = "http-labels";
-
 export const httpOptionsSchema = v.object({
   /** The task gets the path without the service's `path`. */
   stripPrefix: v.exactOptional(v.literal(true)),

@@ -5,9 +5,6 @@ import { count, type Decoded, shortText, strings } from "../schema.ts";
 import { readSetLabel } from "./labels/read.ts";
 import type { Labels } from "./labels/row.ts";
 
-/** In a node's `namespaces`: it applies these settings. An earlier release ignores them. */
-export const INGRESS_SETTINGS_CAPABILITY = "ingress-settings";
-
 export const ingressSettingsSchema = v.object({
   /** Addresses and prefixes. */
   trustedProxies: v.exactOptional(strings),

@@ -49,10 +49,7 @@ export function isLastingAndWritable(mount: Mount): boolean {
   return source !== "" && readOnly !== true && storage !== "memory";
 }
 
-/** Listed in a node's `namespaces` if its worker knows what `isExtendedMount` looks for. */
-export const EXTENDED_MOUNTS_CAPABILITY = "extended-mounts";
-
-/** True if a node older than 0.5.0 would drop a part of the mount, or fail to decode it. */
+/** True if a node older than 0.9.0 would drop a part of the mount, or fail to decode it. */
 export function isExtendedMount({ kind, subpath, exec, uid, gid }: Mount): boolean {
   return kind === "image" || (subpath ?? exec ?? uid ?? gid) !== undefined;
 }

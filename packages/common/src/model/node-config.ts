@@ -37,7 +37,7 @@ export const nodeConfigSchema = v.object({
   addressName: v.exactOptional(shortText),
   /** The listen address, if it differs from `address`, as behind NAT. */
   listenAddress: v.exactOptional(shortText),
-  /** The interface that has `address`, and its other addresses. Absent before 0.12.0. */
+  /** The interface that has `address`, and its other addresses. Absent before 0.14.6. */
   device: v.exactOptional(v.object({ name: shortText, others: strings })),
   /** An earlier release may have moved the node away from this address by mistake. */
   formerAddress: v.exactOptional(shortText),

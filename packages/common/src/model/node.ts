@@ -8,6 +8,7 @@ import type { NodeId, ServiceId, SessionId } from "../ids.ts";
 import { count, type Decoded, id, shortText, stringMap, strings } from "../schema.ts";
 import { attachmentSchema } from "./attachment.ts";
 import { backupReportSchema, offsiteReportSchema } from "./backup-schedule.ts";
+import { hasCapability } from "./capabilities.ts";
 import { machineFaultsSchema } from "./machine-fault.ts";
 import { hasMessageCode } from "./message-codes.ts";
 
@@ -32,15 +33,9 @@ export function isNodeReserved(spec: Pick<NodeSpec, "availability" | "labels">):
 export const nodeTlsSchema = v.object({ issuer: shortText, roots: strings });
 export type NodeTls = Decoded<typeof nodeTlsSchema>;
 
-/** In `namespaces`: the worker is started again if it ends, and its data plane serves meanwhile. */
-export const LIVE_RESTORE_CAPABILITY = "live-restore";
-
-/** In `namespaces`: `skein up` runs the node. Such nodes share one machine and its files. */
-export const LOCAL_FILES_CAPABILITY = "local-files";
-
 /** False for a server, and for a machine that has joined a local cluster. */
-export function isLocalNode({ description }: Pick<Node, "description">): boolean {
-  return description.namespaces?.includes(LOCAL_FILES_CAPABILITY) === true;
+export function isLocalNode(node: Pick<Node, "description">): boolean {
+  return hasCapability(node, "local-files");
 }
 
 /** Bounds the size of a node's description. */
@@ -74,7 +69,7 @@ export const nodeDescriptionSchema = v.object({
   hostKey: shortText,
   /** The task limits that the node can enforce: "cpu", "memory", "pids". Absent means none. */
   limits: v.exactOptional(strings),
-  /** The isolation that the node offers tasks: "mounts", "network", "images". Absent means none. */
+  /** The node's capabilities (capabilities.ts). Absent means none. */
   namespaces: v.exactOptional(strings),
   /** The node cannot write to its state directory and takes no new tasks. */
   diskFull: v.exactOptional(v.literal(true)),

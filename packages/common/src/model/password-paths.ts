@@ -3,9 +3,6 @@
 import { fail, ok, type Result } from "../result.ts";
 import { PASSWORD_PATHS_MAX } from "./limits.ts";
 
-/** In a node's `namespaces`: it applies the label. Others ask for the password on all paths. */
-export const PASSWORD_PATHS_CAPABILITY = "password-paths";
-
 /**
  * Patterns of other proxies, such as `/admin/.*` and `/users/:id`, do not fit. As plain text they
  * would match no request, and leave the path open.

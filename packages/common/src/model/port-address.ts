@@ -6,8 +6,6 @@ import { formatAddress, parseAddress } from "../ipv4.ts";
 import { parseIpv6 } from "../ipv6.ts";
 import { fail, ok, type Result } from "../result.ts";
 
-/** A node with this capability serves ports at loopback addresses. */
-export const LOOPBACK_PORTS_CAPABILITY = "loopback-ports";
 /** Stands for the addresses of `--publish-addr`. */
 export const PUBLIC_ADDRESS = "0.0.0.0";
 

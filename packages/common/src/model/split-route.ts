@@ -20,7 +20,7 @@ export function toRowServiceId(id: ServiceId): ServiceId {
   return id.endsWith(PORTS_ROW_SUFFIX) ? serviceId(id.slice(0, -PORTS_ROW_SUFFIX.length)) : id;
 }
 
-/** True if only a node with `HTTP_LABELS_CAPABILITY` may serve the route's TCP ports. */
+/** True if only a node with the capability `http-labels` may serve the route's TCP ports. */
 export function needsHttpLabels({ ingress, domain }: ServiceRoute): boolean {
   // An older node would send all domains to the first one's port.
   return ingress?.http !== undefined || domain?.otherTargets !== undefined;

@@ -3,8 +3,6 @@
  * where tasks can share their node's network.
  */
 
-/** A node with this capability can keep tasks on internal networks, on the loopback plane. */
-export const INTERNAL_NETWORKS_CAPABILITY = "internal-networks";
 /** Why a task is refused that is only on internal networks, but has no network of its own. */
 export const NOT_ISOLATED_TEXT =
   "a task in its node's network cannot be kept on internal networks. " +

@@ -13,11 +13,6 @@ import {
   storedBackupSchema,
 } from "./volume-set.ts";
 
-/** In a node's `namespaces`: it runs these jobs. */
-export const VOLUME_JOBS_CAPABILITY = "volume-jobs";
-/** In a node's `namespaces`: it can take a snapshot of a volume that tasks write to. */
-export const SNAPSHOTS_CAPABILITY = "volume-snapshots";
-
 /** A volume's directory on a node. A job fails if the directory has another identity. */
 const directorySchema = v.object({ name: shortText, identity: id<string>() });
 export type VolumeDirectory = Decoded<typeof directorySchema>;

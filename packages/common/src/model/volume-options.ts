@@ -10,11 +10,6 @@ export type VolumeOptions = Readonly<Record<string, string>>;
 export const volumeStorageSchema = v.picklist(["bind", "disk", "memory", "network"]);
 export type VolumeStorage = v.InferOutput<typeof volumeStorageSchema>;
 
-/** Reported by a node that knows volume options. Older workers would create a plain volume. */
-export const VOLUME_OPTIONS_CAPABILITY = "volume-options";
-/** Reported by a node that may also mount file systems for volumes. */
-export const VOLUME_MOUNTS_CAPABILITY = "volume-mounts";
-
 const KEYS = ["type", "device", "o"];
 const MEMORY_TYPES = ["tmpfs", "ramfs"];
 const NETWORK_TYPES = "nfs nfs4 cifs smb3 ceph lustre beegfs gfs2 ocfs2".split(" ");

@@ -71,8 +71,8 @@ export const assignmentSchema = v.object({
   /** `skein.backup.uncovered`, sent with the order to stop. Those paths get no retired copy. */
   uncovered: v.exactOptional(v.string()),
   /**
-   * Whether the node may start the task again without a leader: false for a job's task. Leaders up
-   * to 0.5.0 do not say, and their tasks wait.
+   * Whether the node may start the task again without a leader: false for a job's task. Leaders
+   * before 0.9.0 do not say, and their tasks wait.
    */
   restartable: v.exactOptional(flag),
   /** Its volumes can be promoted on another node, so after a reboot it waits for a leader. */
@@ -168,7 +168,7 @@ export const fromWorkerSchema = variant("kind", [
     description: nodeDescriptionSchema,
     /** The state of every task the agent knows, so that the leader misses nothing. */
     tasks: v.array(helloTaskReportSchema),
-    /** The machine's boot ID. Absent before 0.6.0, and on a system that has none. */
+    /** The machine's boot ID. Absent before 0.9.0, and on a system that has none. */
     bootId: v.exactOptional(shortText),
   }),
   /** A `quiet` heartbeat needs no response. It is sent only within the leader's `quietMs`. */
@@ -315,7 +315,7 @@ export const toWorkerSchema = variant("kind", [
   /**
    * The reply to a heartbeat. Its absence lets a worker detect a frozen leader. It also precedes a
    * late `welcome`. `lagMs` is how late the leader's event loop has been recently. The other fields
-   * are sent only in a large cluster, and those after `reconnectSpreadMs` only since 0.8.0.
+   * are sent only in a large cluster, and those after `reconnectSpreadMs` only since 0.9.0.
    */
   v.object({
     kind: v.literal("heartbeat"),

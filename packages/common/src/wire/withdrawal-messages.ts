@@ -7,9 +7,6 @@ import type { TaskId } from "../ids.ts";
 import { count, type Decoded, id, shortText, strings, variant } from "../schema.ts";
 import { toWorkerSchema } from "./dispatch-messages.ts";
 
-/** In a node's `namespaces`: it may start its last assignments without a leader. */
-export const LOCAL_RESTARTS_CAPABILITY = "local-restarts";
-
 export const withdrawalRequestSchema = v.object({
   /** The ids of the secrets and configs that the node's tasks wait for. */
   files: strings,

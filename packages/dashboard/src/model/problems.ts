@@ -115,7 +115,7 @@ function addTitle(problem: DashboardProblem): ListedProblem {
   const text = problem.text
     .replace(/^down: /, "")
     .replace(/^silent for (?=\d)/, "silent for over ")
-    // Managers up to 0.3.0 report this wrongly.
+    // Managers up to 0.2.0 report this wrongly.
     .replace(/^no leader: changes wait/, "no leader: changes are rejected");
   return { ...problem, title, text, ...(hasScreen && { subject: { screen, name } }) };
 }

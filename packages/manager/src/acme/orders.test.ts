@@ -686,11 +686,11 @@ describe("renewal", () => {
   });
 });
 
-describe("the records of 0.6.0", () => {
+describe("the records of 0.2.0", () => {
   const OLD_FIELDS =
     /\.(managed|settings|url|unchecked|failures|error|remedy|(placed|retry|renew|expires)-at)$/;
 
-  /** Writes a secret again as 0.6.0 would. */
+  /** Writes a secret again as 0.2.0 would. */
   function downgrade(world: World, name: string, extra = {}): void {
     const { labels = {} } = world.bench.store.view.secretByName(name)?.spec ?? {};
     const kept = Object.entries(labels).filter(([label]) => OLD_FIELDS.test(label));

@@ -107,7 +107,7 @@ export function readCertificateRecord(
   return {
     directory: read("directory") ?? "",
     order: read("order") ?? "",
-    // Releases up to 0.6.0 do not store this. They renew when a third of the lifetime is left.
+    // Releases up to 0.2.0 do not store this. They renew when a third of the lifetime is left.
     issuedAt: readCount(read("issued-at")) || Math.max(0, expiresAt - 3 * (expiresAt - renewAt)),
     renewAt,
     expiresAt,

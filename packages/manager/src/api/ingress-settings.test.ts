@@ -1,8 +1,5 @@
 import { mergeClusterLabels } from "@skein/common/api/cluster-labels";
-import {
-  INGRESS_SETTINGS_CAPABILITY,
-  readIngressSettings,
-} from "@skein/common/model/ingress-settings";
+import { readIngressSettings } from "@skein/common/model/ingress-settings";
 import { expect } from "chai";
 import type { ClusterView } from "../store/view.ts";
 import { findIngressProblems } from "./ingress-settings.ts";
@@ -48,7 +45,7 @@ describe("the cluster's ingress settings", () => {
   }
 
   it("make a node of an earlier release a problem", () => {
-    const nodes = Object.entries({ old: [], new: [INGRESS_SETTINGS_CAPABILITY] }).map(
+    const nodes = Object.entries({ old: [], new: ["ingress-settings"] }).map(
       ([hostname, namespaces]) => ({
         spec: {},
         status: { state: "ready" },

@@ -1,9 +1,7 @@
 /** Finds the nodes that ignore the cluster's ingress settings. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import {
-  INGRESS_SETTINGS_CAPABILITY,
-  readIngressSettings,
-} from "@skein/common/model/ingress-settings";
+import { hasCapability } from "@skein/common/model/capabilities";
+import { readIngressSettings } from "@skein/common/model/ingress-settings";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import { nodeName } from "../store/node-name.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -15,7 +13,7 @@ export function findIngressProblems(view: ClusterView): readonly ClusterProblem[
   return view.nodes
     .list()
     .filter(({ status }) => status.state === "ready")
-    .filter(({ description }) => !description.namespaces?.includes(INGRESS_SETTINGS_CAPABILITY))
+    .filter((node) => !hasCapability(node, "ingress-settings"))
     .map((node) => ({
       ...classifyProblem("setting-ignored", nodeName(node)),
       object: `node ${nodeName(node)}`,

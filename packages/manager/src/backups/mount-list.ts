@@ -1,11 +1,8 @@
 /** The places that are written, but that no snapshot can have. */
 
-import {
-  ANONYMOUS_COPIES_CAPABILITY,
-  getMountPath,
-  isLossAccepted,
-} from "@skein/common/model/anonymous-copy";
+import { getMountPath, isLossAccepted } from "@skein/common/model/anonymous-copy";
 import { isBindName } from "@skein/common/model/bind-label";
+import { hasCapability } from "@skein/common/model/capabilities";
 import { isWritableBind, type Mount } from "@skein/common/model/mount";
 import type { OffsiteVolume } from "@skein/common/model/offsite";
 import { isOneOffJob } from "@skein/common/model/one-off";
@@ -67,7 +64,7 @@ export function listReportedMounts(view: ClusterView): readonly DataPlace[] {
         isAtRisk: isWanted && spec !== undefined && !acceptsLoss(spec, name),
         accept: path,
         lostWith,
-        isKept: node.description.namespaces?.includes(ANONYMOUS_COPIES_CAPABILITY),
+        isKept: hasCapability(node, "anonymous-copies"),
       };
     }),
   );

@@ -1,6 +1,5 @@
 import { configId, nodeId, secretId } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
-import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { expect } from "chai";
 import { listRoutes } from "../leader/dispatcher/routes.ts";
 import {
@@ -19,7 +18,7 @@ function running(shape: ServiceShape = {}) {
   const cluster = new SmallCluster();
   cluster.join("w1");
   const { id, status, description: known } = cluster.node("w1");
-  const description = { ...known, namespaces: ["mounts", LOCAL_RESTARTS_CAPABILITY] };
+  const description = { ...known, namespaces: ["mounts", "local-restarts"] };
   const { session } = status;
   if (session) cluster.apply({ kind: "describe-node", nodeId: id, session, description });
   cluster.create("web", { ports: [PORT], ...shape });

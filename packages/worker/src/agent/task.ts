@@ -190,7 +190,7 @@ export class AgentTask {
     this.mayServeUntilKill = assignment.mayServeUntilKill === true;
     const known = this.assigned;
     this.assigned = known === undefined ? assignment : mergeStopRules(known, assignment);
-    // A task from before 0.6.0 that has ended has no record of its volumes, so it cannot restart.
+    // A task from before 0.9.0 that has ended has no record of its volumes, so it cannot restart.
     const { restartable } = assignment;
     if (restartable !== undefined && this.assigned.restartable === undefined && !this.isTerminal())
       this.assigned = { ...this.assigned, restartable };

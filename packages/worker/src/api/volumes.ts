@@ -11,6 +11,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { containerId, isStandalone } from "@skein/common/api/container";
 import { toContainerSummary } from "@skein/common/api/container-list";
+import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type ListFilters, matchesFilter, matchesLabels } from "@skein/common/api/filters";
 import { compareApiVersions } from "@skein/common/api/match-route";
 import { isTruthyParameter } from "@skein/common/api/query";
@@ -90,8 +91,8 @@ async function selectUnused(
   if (unused !== undefined) return idle.filter(({ name }) => allowed.has(name));
   if (names.every((name) => deps.volumes.inventory.isUnusedAnonymous(name))) return idle;
   const message =
-    `Cannot ${what}: no leader of version 0.4.0 or later has said which ones services need\n` +
-    "Try again when the cluster has one.";
+    `Cannot ${what}: no leader with ${formatFeatureRelease("volumes")} has said which ones ` +
+    "services need\nTry again when the cluster has one.";
   throw new ApiException(503, "unavailable", message);
 }
 
@@ -249,7 +250,7 @@ export function listVolumeHolders(deps: ContainerDeps, name: string): readonly L
  * is in use, except a GET with `live=true`. A POST replaces a volume only with `replace=true`.
  *
  * In a GET, `NAME@ID` is the directory with that identity, or the standby with that ID. A node
- * before 0.11.0 refuses such a name. It would ignore a new parameter, and send the live volume.
+ * before 0.14.6 refuses such a name. It would ignore a new parameter, and send the live volume.
  */
 export async function transferVolume(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const { incoming, response, query } = request;

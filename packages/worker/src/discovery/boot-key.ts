@@ -6,7 +6,7 @@ export const GOSSIP_BOOT_KEY = "boot";
 
 /**
  * The last boot ID that a node gossiped, even if it is dead now. Undefined if none has arrived: a
- * node before 0.6.0 sends none.
+ * node before 0.9.0 sends none.
  */
 export function readGossipedBootId(gossip: Gossip, node: NodeId): string | undefined {
   return gossip.inspect().spaces.value(node, GOSSIP_BOOT_KEY);

@@ -1,5 +1,4 @@
 import type { NodeConfig } from "@skein/common/model/node-config";
-import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { expect } from "chai";
 import { describeNode } from "./describe-node.ts";
 
@@ -8,7 +7,7 @@ describe("a server's description", () => {
     const config = { name: "n", address: "10.0.0.1", plane: "kernel" } as NodeConfig;
     const offers = [true, false].map((isOn) =>
       describeNode(config, { limits: [], namespaces: [], faults: [] }, isOn).namespaces?.includes(
-        LOCAL_RESTARTS_CAPABILITY,
+        "local-restarts",
       ),
     );
     expect(offers).to.deep.equal([true, false]);

@@ -14,7 +14,7 @@ export function getRefusalPath(stateDir: string): string {
   return join(stateDir, "identity", "refused");
 }
 
-/** Undefined if the file is damaged, or missing as in the state of a release before 0.6.0. */
+/** Undefined if the file is damaged, or missing as in the state of a release before 0.9.0. */
 export function readMachineRecord(stateDir: string): NodeMachine | undefined {
   try {
     return decodeJson(nodeMachineSchema, readFileSync(recordPath(stateDir), "utf8"));

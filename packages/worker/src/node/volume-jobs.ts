@@ -1,8 +1,7 @@
 /** Connects the parts that run volume jobs. A node that never gets a job loads none of them. */
 import { must } from "@skein/common/assert";
 import type { LinkAcceptor } from "@skein/common/io/network";
-import { ANONYMOUS_COPIES_CAPABILITY } from "@skein/common/model/anonymous-copy";
-import { SNAPSHOTS_CAPABILITY, VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
+import { type Capability } from "@skein/common/model/capabilities";
 import { HAS_PROCFS } from "@skein/common/system/process/ps";
 import type { JobHost } from "../agent/volumes/job-runner.ts";
 import type { Cgroups } from "../engine/limits/cgroup.ts";
@@ -12,14 +11,10 @@ import type { JobParts, JobPartsDeps } from "../volume-jobs/parts.ts";
 import type { NodeStatus } from "./context.ts";
 
 /** The copy process needs Linux. */
-export function listVolumeCapabilities(cgroups: Cgroups): readonly string[] {
+export function listVolumeCapabilities(cgroups: Cgroups): readonly Capability[] {
   if (!HAS_PROCFS) return [];
   const canFreeze = cgroups.checkFreezer() === undefined;
-  return [
-    VOLUME_JOBS_CAPABILITY,
-    ANONYMOUS_COPIES_CAPABILITY,
-    ...(canFreeze ? [SNAPSHOTS_CAPABILITY] : []),
-  ];
+  return ["volume-jobs", "anonymous-copies", ...(canFreeze ? (["volume-snapshots"] as const) : [])];
 }
 
 export class NodeVolumeJobs {

@@ -1,4 +1,6 @@
 /** `skein volume move`. `decideMoveMethod` says who copies the files. */
+
+import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
@@ -73,7 +75,8 @@ export async function moveVolume(
   });
   if (method === "leader") return finishMove(op, await requestSet(op, "move", parameters), flags);
   if (method === undefined || target === undefined) {
-    const cause = "while a manager is older than 0.7.0, only this command can copy it";
+    const release = formatFeatureRelease("volumeSets");
+    const cause = `until all managers run ${release}, only this command can copy it`;
     const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
     throw refuseOperation(op, `${cause}\n${remedy}`);
   }
@@ -88,7 +91,7 @@ interface MoveFacts {
   readonly isIdle: boolean;
   /** How many volumes the leader would move, if `planUnusedMove` has a plan. */
   readonly plannedVolumes: number | undefined;
-  /** Every manager runs 0.7.0 or later. */
+  /** Every manager runs 0.9.0 or later. */
   readonly canLeaderMove: boolean;
 }
 
@@ -100,7 +103,7 @@ export function decideMoveMethod(
   facts: MoveFacts,
 ): "tar" | "leader-and-delete" | "leader" | undefined {
   if (facts.isDirect && facts.isIdle) {
-    // Up to 0.6.0 this moved one volume and deleted its original, and scripts rely on both.
+    // Up to 0.2.0 this moved one volume and deleted its original, and scripts rely on both.
     if (facts.plannedVolumes === 1) return "leader-and-delete";
     if (facts.plannedVolumes === undefined) return "tar";
   }
@@ -115,7 +118,7 @@ async function isInUse(op: SetOperation, source: ListedCopy): Promise<boolean> {
 
 /**
  * Undefined if the leader refuses, or if there is no standby. The leader's copy would then be no
- * faster, and it rounds times to microseconds, which the move of 0.6.0 does not.
+ * faster, and it rounds times to microseconds, which the move of 0.2.0 does not.
  */
 function planUnusedMove(
   op: SetOperation,

@@ -54,7 +54,7 @@ function listLeftovers(set: ListedSet, listed: readonly CopyInSet[]): readonly C
       return { ...toUnlistedCopy(name, place), copyState, usedBy: [], copyId };
     };
     return [
-      // A leader before 0.10.0 does not list it among the retired copies.
+      // A leader before 0.14.6 does not list it among the retired copies.
       ...(standby && services.length === 0 ? [toRow(standby, "unused standby", standby.id)] : []),
       ...(isGone && offsite ? [{ ...toRow(owner, "off site only", set.id), set }] : []),
     ];

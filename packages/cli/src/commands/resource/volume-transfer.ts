@@ -102,7 +102,7 @@ export async function changeVolumeFiles(
 export function toTransferError({ what }: VolumeOperation, error: ApiCallError): CommandError {
   const message = error.message
     .replace(/^Cannot move volume .*?: /, "")
-    // A node before 0.11.0 takes NAME@ID for an invalid name.
+    // A node before 0.14.6 takes NAME@ID for an invalid name.
     .replace(/: create \S+@.*/, " runs an earlier release\nRun: skein upgrade");
   return toCommandError({ ...error, message }, what);
 }

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import os from "node:os";
 import { basename, dirname } from "node:path";
 import type { EngineMount } from "@skein/common/api/container-shape";
+import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
@@ -179,7 +180,8 @@ async function gatherFacts(
   const nodes = await checkPathsOnNodes(session, [...new Set(asked)]);
   const isLocalCluster = findLocalCluster(flags) !== undefined;
   if (nodes === undefined) {
-    const reason = "the cluster's managers must all be 0.5.0 or later to receive files";
+    const release = formatFeatureRelease("mountSources");
+    const reason = `the cluster's managers must all run ${release} to receive files`;
     if (!isLocalCluster) printNotice(`relative paths are mounted from the nodes: ${reason}`);
     return undefined;
   }

@@ -121,7 +121,7 @@ export const LABELS = {
     partOf: "skein.singleton",
   },
 
-  // `apply` must not read these: a manager before 0.7.0 may have stored any text.
+  // `apply` must not read these: a manager before 0.9.0 may have stored any text.
   "skein.snapshot.schedule": {
     on: "service",
     parse: parseSnapshotSchedule,

@@ -1,4 +1,4 @@
-/** Removes what a crash left of restic's sessions. Before 0.11.0, they held keys and passwords. */
+/** Removes what a crash left of restic's sessions. In 0.9.0, they held keys and passwords. */
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Log } from "../../io/log.ts";

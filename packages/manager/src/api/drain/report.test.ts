@@ -1,6 +1,6 @@
 import { must } from "@skein/common/assert";
 import { nodeId } from "@skein/common/ids";
-import { LOCAL_FILES_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
+import { type NodeDescription } from "@skein/common/model/node";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { expect } from "chai";
 import { on } from "../../leader/volumes/cluster.testing.ts";
@@ -160,7 +160,7 @@ describe("the report about a drain", () => {
     const cluster = drainNode(new SetCluster());
     describeNodes(cluster, ["w1", "w2"], {
       hostKey: "shared",
-      namespaces: [LOCAL_FILES_CAPABILITY],
+      namespaces: ["local-files"],
     });
     expect(report(cluster, "w1", ["w2"])).to.deep.equal([
       "safe",

@@ -45,7 +45,7 @@ export function applyDomainLabel(
 
 /**
  * A host that redirects to a domain is a domain too, so that it has a rule and a certificate. It
- * gets its target's port, because a node before 0.7.0 serves it instead of redirecting.
+ * gets its target's port, because a node before 0.9.0 serves it instead of redirecting.
  */
 function buildDomain(spec: ServiceSpec, label: DomainLabel): ServiceDomain {
   const { targetPort = getDefaultTargetPort(spec) } = label;

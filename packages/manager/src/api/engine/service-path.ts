@@ -6,7 +6,7 @@ import { serviceSpecToEngine } from "./service.ts";
 /** Any other comma is part of the path. `toStoredLabels` removes the backslash. */
 const SEPARATOR = /(?<!\\),\//;
 
-/** Releases before 0.7.0 accepted such a value, so a service that has it may keep it. */
+/** Releases before 0.9.0 accepted such a value, so a service that has it may keep it. */
 export function validatePathLabel(
   spec: ServiceSpec,
   verb: string,

@@ -7,9 +7,9 @@ import { IMAGE_JSON_BYTES_MAX } from "@skein/common/image/limits";
 import {
   describeContent,
   listTaskContent,
-  PREFETCH_CAPABILITY,
   PREFETCH_HOLD_MS,
 } from "@skein/common/image/task-content";
+import { hasCapability } from "@skein/common/model/capabilities";
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
@@ -97,12 +97,12 @@ async function followUpdate(backend: ApiBackend, { id: serviceId, specIndex }: S
 /** Resolves to the reason why the node lacks something, if it does. */
 async function prefetch(backend: ApiBackend, service: Service, nodeId: NodeId) {
   const { view } = backend;
-  const { namespaces = [] } = view.nodes.get(nodeId)?.description ?? {};
+  const node = view.nodes.get(nodeId);
   const priority = isGoingBack(view, service) ? "urgent" : "normal";
   for (const [at, content] of listTaskContent(service.spec.task).entries()) {
     const { kind, digest } = content;
     // An older worker fetches a bundle only for a task.
-    if (kind !== "image" && !namespaces.includes(PREFETCH_CAPABILITY)) continue;
+    if (kind !== "image" && !hasCapability(node, "prefetch")) continue;
 
     const query = new URLSearchParams({ kind, priority, holder: `${service.id}/${at}` });
     const error = await post(backend, nodeId, `/skein/v1/images/${digest}/unpack?${query}`);

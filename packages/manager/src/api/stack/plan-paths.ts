@@ -7,6 +7,7 @@
  *   K7. A client that does not know the record cannot turn a path's volume into a bind mount.
  */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type BundleReference, formatBundleReference } from "@skein/common/bundle/reference";
 import { readPathRecord } from "@skein/common/compose/path-record";
 import type { YamlTree } from "@skein/common/compose/tree";
@@ -60,7 +61,7 @@ export function planStackPaths(
   const unbound = listVolumesMadeBinds(view, before, specs);
   if (unbound.length > 0 && paths === undefined && revision === undefined) {
     return badRequest(
-      `${what}: ${unbound.join("; ")}\nDeploy with Skein 0.5.0 or later. ` +
+      `${what}: ${unbound.join("; ")}\nDeploy with ${formatFeatureRelease("mountSources")}. ` +
         "There, the label skein.paths changes the kind of a path.",
     );
   }

@@ -167,7 +167,7 @@ function combineFailures(
 }
 
 /**
- * Swarm and releases before 0.5.0 ignore `network_mode: host`. Moving a service that they created
+ * Swarm and releases before 0.9.0 ignore `network_mode: host`. Moving a service that they created
  * would open all its ports on the node, although its file has not changed.
  */
 function planKeepingNetworks(

@@ -1,6 +1,5 @@
 /** Deployments of a stack with a migration, on the planner, the store and all controllers. */
 import { type NodeId, sessionId } from "@skein/common/ids";
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { ONE_OFF_KEEP_MS } from "../../leader/orchestrator/one-off.ts";
 import { describeHeldChange } from "../held-changes.ts";
@@ -17,7 +16,7 @@ import {
 class Stack extends SmallStack {
   override join(name: string): NodeId {
     const nodeId = super.join(name);
-    const description = { ...this.node(name).description, namespaces: [LOCAL_FILES_CAPABILITY] };
+    const description = { ...this.node(name).description, namespaces: ["local-files"] };
     this.apply({ kind: "describe-node", nodeId, session: sessionId(`${name}-s1`), description });
     return nodeId;
   }

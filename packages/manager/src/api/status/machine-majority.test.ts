@@ -1,4 +1,3 @@
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { SmallCluster, taskSpec } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { describeNode, joinNode } from "../../store/testing.ts";
@@ -9,7 +8,7 @@ function createCluster(layout: string) {
   const cluster = new SmallCluster();
   for (const entry of layout.split(" ")) {
     const name = entry.replace("*", "");
-    const namespaces = name.startsWith("l") ? [LOCAL_FILES_CAPABILITY, "mounts"] : [];
+    const namespaces = name.startsWith("l") ? ["local-files", "mounts"] : [];
     const description = { ...describeNode(name), hostKey: name.charAt(0), namespaces };
     const role = entry === name ? "worker" : "manager";
     cluster.apply({ ...joinNode(name), role, description });

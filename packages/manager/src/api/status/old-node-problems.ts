@@ -1,7 +1,10 @@
 /** Finds the nodes that are too old for a service's labels, and so refuse requests. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { HTTP_LABELS_CAPABILITY } from "@skein/common/model/http-labels";
-import { PASSWORD_PATHS_CAPABILITY } from "@skein/common/model/password-paths";
+import {
+  type Capability,
+  formatCapabilityRelease,
+  hasCapability,
+} from "@skein/common/model/capabilities";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
 import { toPortsRowId } from "@skein/common/model/split-route";
@@ -16,44 +19,42 @@ export function findOldNodeProblems(view: ClusterView): readonly ClusterProblem[
   return [
     ...findLacking(
       view,
-      HTTP_LABELS_CAPABILITY,
+      "http-labels",
       ({ id }, nodes) =>
-        routeTable.findRow(view, toPortsRowId(id)) &&
-        `its requests get status 503 on ${nodes}: its labels need Skein 0.7.0 or later`,
+        routeTable.findRow(view, toPortsRowId(id)) && `its requests get status 503 on ${nodes}`,
     ),
     ...findLacking(
       view,
-      PASSWORD_PATHS_CAPABILITY,
+      "password-paths",
       ({ spec }, nodes) =>
-        spec.labels["skein.http.basic-auth.paths"] &&
-        `its open paths are closed on ${nodes}: its labels need Skein 0.10.0 or later`,
+        spec.labels["skein.http.basic-auth.paths"] && `its open paths are closed on ${nodes}`,
     ),
   ];
 }
 
 function findLacking(
   view: ClusterView,
-  capability: string,
+  capability: Capability,
   describe: (service: Service, nodes: string) => string | undefined,
 ): readonly ClusterProblem[] {
   const old = view.nodes
     .list()
     .filter(({ description }) => description.engineVersion !== "")
-    .filter(({ description }) => description.namespaces?.includes(capability) !== true)
+    .filter((node) => !hasCapability(node, capability))
     .map(({ description }) => description.hostname)
     .toSorted();
   if (old.length === 0) return [];
   const more = old.length > NAMED_NODES_MAX ? ` and ${old.length - NAMED_NODES_MAX} more` : "";
   const nodes = `${old.slice(0, NAMED_NODES_MAX).join(", ")}${more}`;
   return listActiveServices(view).flatMap((service) => {
-    const problem = describe(service, nodes);
-    if (!problem) return [];
+    const effect = describe(service, nodes);
+    if (!effect) return [];
     const { name } = service.spec;
     const remedy = `upgrade ${old.length === 1 ? "that node" : "those nodes"}`;
     return {
       ...classifyProblem("route-not-served", name),
       object: `service ${name}`,
-      problem,
+      problem: `${effect}: its labels need ${formatCapabilityRelease(capability)}`,
       remedy,
     };
   });

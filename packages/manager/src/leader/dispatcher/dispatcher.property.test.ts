@@ -2,7 +2,6 @@
 
 import { nodeId } from "@skein/common/ids";
 import { getReplicas } from "@skein/common/model/service-mode";
-import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { expect } from "chai";
 import fc from "fast-check";
 import { listAssignments } from "./assignments.ts";
@@ -107,7 +106,7 @@ class Play {
     this.stage.connect(connection, name);
     const message = hello(name);
     // The routes keep the stopped tasks of such a node.
-    const namespaces = name === "n0" ? [] : [LOCAL_RESTARTS_CAPABILITY];
+    const namespaces = name === "n0" ? [] : ["local-restarts"];
     const description = { ...message.description, namespaces };
     this.stage.send(connection, { ...message, description });
     this.#deliver();

@@ -1,9 +1,9 @@
 import { nodeId, raftId } from "@skein/common/ids";
-import { LIVE_RESTORE_CAPABILITY, type NodeDescription } from "@skein/common/model/node";
+import { type NodeDescription } from "@skein/common/model/node";
 import { expect } from "chai";
 import { DispatcherHarness, hello } from "./harness.testing.ts";
 
-const INSTALLED = { namespaces: [LIVE_RESTORE_CAPABILITY] };
+const INSTALLED = { namespaces: ["live-restore"] };
 const RELAYED = { ...INSTALLED, dataAddress: "w1:4789 via m1:2377" };
 const OVERDUE = "down: did not reconnect after its restart";
 const SILENT = "down: proxy silent for 5 s while the worker was away";

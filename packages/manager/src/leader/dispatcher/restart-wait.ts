@@ -6,7 +6,9 @@
  * Invariant D14: an absent node that can be dialled is marked down when its data port has not
  * responded for as long as a new leader waits for a node, whatever its worker announced.
  */
-import { LIVE_RESTORE_CAPABILITY, type Node } from "@skein/common/model/node";
+
+import { hasCapability } from "@skein/common/model/capabilities";
+import { type Node } from "@skein/common/model/node";
 import { parseNodeAddress } from "@skein/common/relay/node-address";
 import type { CommandOf } from "../../store/command.ts";
 
@@ -34,7 +36,7 @@ export function hasAnnouncedRestart({ status }: Node): boolean {
 export type RestartEvidence = "answer" | "refusal" | "none";
 
 export function getRestartEvidence(node: Node | undefined): RestartEvidence {
-  const { dataAddress = "", namespaces = [] } = node?.description ?? {};
+  const { dataAddress = "" } = node?.description ?? {};
   if (dataAddress === "" || parseNodeAddress(dataAddress).via !== undefined) return "none";
-  return namespaces.includes(LIVE_RESTORE_CAPABILITY) ? "answer" : "refusal";
+  return hasCapability(node, "live-restore") ? "answer" : "refusal";
 }

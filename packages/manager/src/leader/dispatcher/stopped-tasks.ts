@@ -4,10 +4,10 @@
  * tasks until a successor has a node.
  */
 import type { ServiceId } from "@skein/common/ids";
+import { hasCapability } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
-import { LOCAL_RESTARTS_CAPABILITY } from "@skein/common/wire/withdrawal-messages";
 import { isActiveTask } from "../../store/task-writes.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { hasExitedOnItsOwn } from "../orchestrator/restart-policy.ts";
@@ -15,7 +15,7 @@ import { groupPreviousTasks } from "../orchestrator/slot-state.ts";
 
 export function mayBootWithoutLeader(node: Node | undefined): boolean {
   if (node?.status.state !== "down" || node.spec.availability === "drain") return false;
-  return node.description.namespaces?.includes(LOCAL_RESTARTS_CAPABILITY) === true;
+  return hasCapability(node, "local-restarts");
 }
 
 export function isStoppedWithNode(view: ClusterView, task: Task): boolean {

@@ -1,5 +1,4 @@
 import { nodeId, sessionId } from "@skein/common/ids";
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
 import { expect } from "chai";
 import { findClusterProblems, type RaftSummary } from "../../api/status/problems.ts";
 import { findOutages } from "../../store/outage.ts";
@@ -9,7 +8,7 @@ import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 const LOCAL = ["w1", "w2"];
 
 function startLocal(cluster: SmallCluster, name: string): void {
-  const description = { ...describeNode(name), namespaces: [LOCAL_FILES_CAPABILITY] };
+  const description = { ...describeNode(name), namespaces: ["local-files"] };
   const session = sessionId(`${name}-${cluster.view.index}`);
   cluster.apply({ ...joinNode(name), name, description, session });
 }

@@ -2,28 +2,27 @@
 
 import { parsePinnedImage } from "@skein/common/image/reference";
 import {
+  type Capability,
+  formatCapabilityRelease,
+  hasCapability,
+} from "@skein/common/model/capabilities";
+import {
   findMachineFault,
   formatMachineFault,
   IMAGE_CHECKS,
   type MachineCheck,
 } from "@skein/common/model/machine-fault";
-import { EXTENDED_MOUNTS_CAPABILITY, isExtendedMount } from "@skein/common/model/mount";
+import { isExtendedMount } from "@skein/common/model/mount";
 import { isLocalNode, type Node } from "@skein/common/model/node";
-import { LOOPBACK_PORTS_CAPABILITY } from "@skein/common/model/port-address";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
-import { isSingleton, LEASES_CAPABILITY } from "@skein/common/model/singleton";
+import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import {
-  INTERNAL_NETWORKS_CAPABILITY,
   isInternalOnly,
   NOT_ISOLATED_TEXT,
   wantsOwnNetwork,
 } from "@skein/common/model/task-network";
-import {
-  VOLUME_MOUNTS_CAPABILITY,
-  VOLUME_OPTIONS_CAPABILITY,
-} from "@skein/common/model/volume-options";
 import type { ClusterView } from "../../store/view.ts";
 
 export interface MachineNeed {
@@ -40,8 +39,6 @@ export interface MachineNeed {
 
 type NeedingTask = Pick<Task, "spec" | "ports">;
 
-const OLD_WORKER = "they need a current Skein";
-
 export function listMachineNeeds(view: ClusterView, task: NeedingTask): readonly MachineNeed[] {
   const { spec } = task;
   const isImage = parsePinnedImage(spec.process.image) !== undefined;
@@ -53,10 +50,6 @@ export function listMachineNeeds(view: ClusterView, task: NeedingTask): readonly
     ...listCapabilityNeeds(task),
     needIsolation(view, spec, hasOwnNetwork),
   ].flatMap((need) => need || []);
-}
-
-function hasCapability({ description }: Node, capability: string): boolean {
-  return description.namespaces?.includes(capability) === true;
 }
 
 function findReportedCause(node: Node, checks: readonly MachineCheck[]): string | undefined {
@@ -131,7 +124,11 @@ function findNetworkFault(node: Node): string | undefined {
   return findReportedCause(node, ["namespaces", "nftables"]);
 }
 
-function needCapability(name: string, lack: string, note = OLD_WORKER): MachineNeed {
+function needCapability(
+  name: Capability,
+  lack: string,
+  note = `they need ${formatCapabilityRelease(name)}`,
+): MachineNeed {
   return { name, lack, note, isMet: (node) => hasCapability(node, name) };
 }
 
@@ -141,29 +138,25 @@ function listCapabilityNeeds({ spec, ports }: NeedingTask): readonly (MachineNee
     // The worker must be able to stop the task when its lease expires.
     isSingleton(spec) &&
       needCapability(
-        LEASES_CAPABILITY,
+        "leases",
         "singletons not supported",
-        "they need Linux and a current Skein",
+        `they need Linux and ${formatCapabilityRelease("leases")}`,
       ),
     // An older worker would drop a volume's options, and give the task an empty directory.
     mounts.some(({ storage }) => storage) &&
-      needCapability(VOLUME_OPTIONS_CAPABILITY, "volume options not supported"),
+      needCapability("volume-options", "volume options not supported"),
     mounts.some(({ storage = "bind" }) => storage !== "bind") &&
       needCapability(
-        VOLUME_MOUNTS_CAPABILITY,
+        "volume-mounts",
         "a volume's file system cannot be mounted",
         "that needs root",
       ),
     // An older worker would drop a subpath, and show the task the whole volume.
     mounts.some(isExtendedMount) &&
-      needCapability(
-        EXTENDED_MOUNTS_CAPABILITY,
-        "subpaths, bundle mounts and tmpfs options not supported",
-        "they need Skein 0.5.0",
-      ),
+      needCapability("extended-mounts", "subpaths, bundle mounts and tmpfs options not supported"),
     // An older worker would not publish such a port.
     ports.some(({ mode, hostAddress }) => mode === "host" && hostAddress) &&
-      needCapability(LOOPBACK_PORTS_CAPABILITY, "loopback ports not supported"),
+      needCapability("loopback-ports", "loopback ports not supported"),
   ];
 }
 
@@ -177,9 +170,12 @@ function needIsolation(
   if (!isInternalOnly(specs) || (view.cluster?.plane ?? "loopback") !== "loopback")
     return undefined;
   return {
-    name: INTERNAL_NETWORKS_CAPABILITY,
+    name: "internal-networks",
     lack: "internal networks cannot be enforced",
-    isMet: (node) => hasOwnNetwork && hasCapability(node, INTERNAL_NETWORKS_CAPABILITY),
-    findCause: () => (hasOwnNetwork ? "that needs Linux and a current Skein." : NOT_ISOLATED_TEXT),
+    isMet: (node) => hasOwnNetwork && hasCapability(node, "internal-networks"),
+    findCause: () =>
+      hasOwnNetwork
+        ? `that needs Linux and ${formatCapabilityRelease("internal-networks")}.`
+        : NOT_ISOLATED_TEXT,
   };
 }

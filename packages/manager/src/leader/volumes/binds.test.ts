@@ -1,6 +1,5 @@
 import { sessionId } from "@skein/common/ids";
-import { EXTENDED_MOUNTS_CAPABILITY, type Mount } from "@skein/common/model/mount";
-import { LOCAL_FILES_CAPABILITY } from "@skein/common/model/node";
+import { type Mount } from "@skein/common/model/mount";
 import { expect } from "chai";
 import fc from "fast-check";
 import { buildVolumeList } from "../../api/volumes/listing.ts";
@@ -166,7 +165,7 @@ describe("a service with a labelled bind source", () => {
   }
 
   it("prefers its node in a local cluster, but fails over and spreads", () => {
-    for (const name of ["w1", "w2", "w3"]) describeNode(name, LOCAL_FILES_CAPABILITY);
+    for (const name of ["w1", "w2", "w3"]) describeNode(name, "local-files");
     const node = runOnBusyNode();
     cluster.change("app", withMount({}, ["A=1"]));
     expect(cluster.where("app")).to.equal(node);
@@ -204,8 +203,10 @@ describe("a service with a labelled bind source", () => {
 
   it("waits for a current worker if it mounts a subpath", () => {
     cluster.create("app", withMount({ kind: "volume", source: "data", subpath: "a" }));
-    expect(cluster.where("app")).to.include("not supported on 3 nodes: they need Skein 0.5.0");
-    describeNode("w3", EXTENDED_MOUNTS_CAPABILITY);
+    expect(cluster.where("app")).to.include(
+      "not supported on 3 nodes: they need Skein 0.9.0 or later",
+    );
+    describeNode("w3", "extended-mounts");
     expect(cluster.where("app")).to.equal("w3");
   });
 });

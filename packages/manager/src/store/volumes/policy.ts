@@ -48,7 +48,7 @@ export function needsExclusiveVolumes(spec: ServiceSpec): boolean {
   return listWritableSources(spec.task).length > 0 && !failsOver(spec);
 }
 
-/** True for a stored spec only if it had its order before 0.4.0: see `withVolumePolicy`. */
+/** True for a stored spec only if it had its order before 0.9.0: see `withVolumePolicy`. */
 export function overlapsOnVolumes(spec: ServiceSpec): boolean {
   return (overlaps(spec.update) || overlaps(spec.rollback)) && needsExclusiveVolumes(spec);
 }

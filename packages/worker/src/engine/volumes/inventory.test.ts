@@ -21,7 +21,7 @@ describe("a node's inventory of volumes", () => {
   });
   afterEach(() => rmSync(root, { recursive: true }));
 
-  it("gives a volume of 0.3.0 a lasting identity, and notices its files", async () => {
+  it("gives a volume of 0.2.0 a lasting identity, and notices its files", async () => {
     mkdirSync(join(root, "old/_data"), { recursive: true });
     writeFileSync(join(root, "old/volume.json"), '{"createdAt":1,"labels":{}}');
     const [empty] = (await scan())?.found ?? [];

@@ -6,6 +6,7 @@ import {
   PATH_CHECK_TIMEOUT_MS,
   pathCheckSchema,
 } from "@skein/common/api/path-check";
+import { formatCapabilityRelease } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
 import { decodeWith } from "@skein/common/schema";
 import { nodeName } from "../../../store/node-name.ts";
@@ -40,8 +41,8 @@ async function askNode(backend: ApiBackend, node: Node, body: string): Promise<N
     bytesMax: PATH_CHECK_BYTES_MAX,
   });
   if (!response.ok) {
-    const isOld = response.code === "node-too-old";
-    return failed(isOld ? "the node runs a version before 0.5.0" : response.error);
+    if (response.code !== "node-too-old") return failed(response.error);
+    return failed(`the node needs ${formatCapabilityRelease("extended-mounts")}`);
   }
   const decoded = decodeWith(pathCheckSchema, response.value);
   const own = decoded.ok ? decoded.value.Nodes[0] : undefined;

@@ -2,12 +2,7 @@
 import { must } from "@skein/common/assert";
 import { nodeId, secretId } from "@skein/common/ids";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
-import { LEASES_CAPABILITY } from "@skein/common/model/singleton";
-import {
-  VOLUME_JOBS_CAPABILITY,
-  type VolumeJob,
-  type VolumeJobResult,
-} from "@skein/common/model/volume-job";
+import { type VolumeJob, type VolumeJobResult } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { Result } from "@skein/common/result";
 import { expect } from "chai";
@@ -38,7 +33,7 @@ export class SetCluster extends VolumeCluster {
 
   upgrade(name: string): void {
     const { id, description, status } = this.node(name);
-    const namespaces = ["mounts", "images", LEASES_CAPABILITY, VOLUME_JOBS_CAPABILITY];
+    const namespaces = ["mounts", "images", "leases", "volume-jobs"];
     const session = must(status.session, "a session");
     this.apply({
       kind: "describe-node",

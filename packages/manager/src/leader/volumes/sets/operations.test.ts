@@ -207,7 +207,7 @@ describe("a move", () => {
     const refusal = (to: string) =>
       cluster.ask(planMove(cluster.context, DATA, { to: nodeId(to) }));
     expect(refusal("w2")).to.equal("node w2 cannot run db (has 1 CPUs free, needs 3)");
-    expect(refusal("old")).to.equal("node old needs Skein 0.7.0 or later");
+    expect(refusal("old")).to.equal("node old needs Skein 0.9.0 or later");
     expect(refusal("w1")).to.equal("volume data is already on w1");
     expect([refusal("w3"), refusal("w2")?.split(";")[0]]).to.deep.equal([
       undefined,

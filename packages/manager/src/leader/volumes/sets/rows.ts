@@ -1,7 +1,7 @@
 /** Small changes to a set's row, and the command that stores them. */
 import type { NodeId } from "@skein/common/ids";
+import { formatCapabilityRelease, hasCapability } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
-import { VOLUME_JOBS_CAPABILITY } from "@skein/common/model/volume-job";
 import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { CommandOf } from "../../../store/command.ts";
@@ -62,7 +62,7 @@ export function toPlace(node: Node): Place {
 }
 
 export function runsVolumeJobs(node: Node): boolean {
-  return node.description.namespaces?.includes(VOLUME_JOBS_CAPABILITY) === true;
+  return hasCapability(node, "volume-jobs");
 }
 
 export function isPlaceReady(view: ClusterView, place: Place | undefined): boolean {
@@ -74,7 +74,8 @@ export function findNodeFault(view: ClusterView, place: Place): string | undefin
   const node = view.nodes.get(place.nodeId);
   if (node === undefined) return `node ${place.nodeName} was removed`;
   if (node.status.state === "down") return `node ${nodeName(node)} is down`;
-  return runsVolumeJobs(node) ? undefined : `node ${nodeName(node)} needs Skein 0.7.0 or later`;
+  if (runsVolumeJobs(node)) return undefined;
+  return `node ${nodeName(node)} needs ${formatCapabilityRelease("volume-jobs")}`;
 }
 
 /** Lists a standby among the retired copies. One without a snapshot holds nothing to keep. */

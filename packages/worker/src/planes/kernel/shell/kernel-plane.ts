@@ -78,7 +78,7 @@ const KERNEL_AUDIT_MS = 5000;
 const INNER_NETWORK_MTU = 32_000;
 
 const FORWARDING_WARNING =
-  "this machine forwards all IPv4 traffic, which Skein turned on before 0.3.0; " +
+  "this machine forwards all IPv4 traffic, which Skein turned on before 0.9.0; " +
   "unless another program needs that, run: sysctl net.ipv4.ip_forward=0";
 
 export interface KernelPlaneOptions {
