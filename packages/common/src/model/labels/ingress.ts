@@ -76,6 +76,7 @@ export const INGRESS_LABELS = {
     parse: matching(SECRET_NAME_IN_LABEL, "the name of a secret with an htpasswd file"),
     needs: "httpLabels",
     secrets: "passwords",
+    restricts: "basicAuth",
     protects: "password",
   },
   "skein.http.basic-auth.paths": {

@@ -46,6 +46,8 @@ export interface LabelRow {
     | "singleton"
     | "snapshots"
     | "placement";
+  /** The label keeps some clients out. It names its field of `HttpOptions`: see access.ts. */
+  readonly restricts?: string;
   /** The protection that this label only adjusts. */
   readonly partOf?: string;
   /** Each entry between commas is a protection of its own. */

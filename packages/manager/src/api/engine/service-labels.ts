@@ -3,7 +3,7 @@
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import { findLabelError } from "@skein/common/model/labels/check";
-import { listLabelFeatures, toStoredLabels } from "@skein/common/model/labels/read";
+import { findLabelRow, listLabelFeatures, toStoredLabels } from "@skein/common/model/labels/read";
 import type { ServiceSpec } from "@skein/common/model/service";
 import type { EngineServiceSpec } from "./service-shape.ts";
 
@@ -24,10 +24,12 @@ export function validateServiceLabels(
 
 /** Finds a way for clients to reach the tasks past the ingress, which applies the labels. */
 export function findIngressBypass({ labels, ports, task }: ServiceSpec): string | undefined {
+  const restricting = Object.keys(labels).find((name) => findLabelRow(name)?.restricts);
   // A redirect may leave some ports alone. The other labels must hold for all of them.
-  const http = listLabelFeatures(labels, "service").find(
-    ({ name, feature }) => feature === "httpLabels" && name !== "skein.http.redirect",
-  )?.name;
+  const http =
+    listLabelFeatures(labels, "service").find(
+      ({ name, feature }) => feature === "httpLabels" && name !== "skein.http.redirect",
+    )?.name ?? restricting;
   if (http && task.hostNetwork === true)
     return `label ${http} cannot apply to a task on network host`;
   const label = "skein.tls" in labels ? "skein.tls" : http;
@@ -35,9 +37,9 @@ export function findIngressBypass({ labels, ports, task }: ServiceSpec): string 
     return `label ${label} needs ports in ingress mode, not in host mode`;
   }
   const open = ports.find(({ protocol }) => protocol !== "tcp");
-  if (open === undefined || !("skein.http.basic-auth" in labels)) return undefined;
+  if (open === undefined || restricting === undefined) return undefined;
   return (
-    `label skein.http.basic-auth cannot protect port ${open.targetPort}/${open.protocol}\n` +
+    `label ${restricting} cannot protect port ${open.targetPort}/${open.protocol}\n` +
     "Publish only TCP ports that speak HTTP."
   );
 }

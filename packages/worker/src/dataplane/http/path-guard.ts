@@ -3,6 +3,8 @@
  * a password if any common server could read its path as a protected one. Two services may run the
  * same program, so `//admin` must not reach it through the one without authentication either.
  */
+
+import { listRestrictions, restrictsAccess } from "@skein/common/model/access";
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import {
@@ -27,27 +29,25 @@ export class PathGuard {
   readonly #hosts: readonly Rule[];
 
   constructor(rules: readonly Rule[]) {
-    const rank = ({ options: { http } }: Rule): number =>
-      http?.basicAuthPaths ? 1 : http?.basicAuth ? 0 : 2;
     this.#normalized = rules
-      .toSorted((a, b) => rank(a) - rank(b))
+      .toSorted((a, b) => rankOpenness(a) - rankOpenness(b))
       .map(({ options }) => ({
         options: { ...options, ...(options.path && { path: normalizePath(options.path) }) },
       }));
     this.#hosts = rules.flatMap(({ options: { path, ...options } }) =>
-      options.http?.basicAuth && (path ?? options.http.basicAuthPaths) ? { options } : [],
+      restrictsAccess(options.http) && (path ?? options.http?.basicAuthPaths) ? { options } : [],
     );
   }
 
-  /** True if a server could read the request as one that needs other credentials than `matched`. */
+  /** True if a server could read the request as one that needs other checks than `matched`. */
   isAmbiguous(request: RequestTarget, matched: Rule): boolean {
     const host = decodeOnce(decodeOnce(getHostName(request.host)))
       .toLowerCase()
       .replace(/\.{1,16}$/, "");
     const readings = listReadings(request.target);
-    const checked = findSecret(matched.options.http, readings);
+    const checked = describeChecks(matched.options.http, readings);
     const isOther = (rule: Rule | undefined): boolean =>
-      (findSecret(rule?.options.http, readings) ?? checked) !== checked;
+      (describeChecks(rule?.options.http, readings) ?? checked) !== checked;
     if (readings === undefined) {
       if (matchRoutingRule(this.#hosts.filter(isOther), { host, target: "" })) return true;
     }
@@ -57,15 +57,36 @@ export class PathGuard {
   }
 }
 
-export function needsPassword(http: HttpOptions | undefined, target: string): boolean {
-  return findSecret(http, http?.basicAuthPaths && listReadings(target)) !== undefined;
+/** 0 if the rule restricts all its paths, 1 if it restricts some, and 2 if it restricts none. */
+function rankOpenness({ options: { http } }: Rule): number {
+  if (!restrictsAccess(http)) return 2;
+  const unlistedPath: Readings = [];
+  return describeChecks(http, unlistedPath) === undefined ? 1 : 0;
 }
 
-function findSecret(http: HttpOptions | undefined, readings: Readings): string | undefined {
-  if (http?.basicAuthPaths === undefined || readings === undefined) return http?.basicAuth;
-  return http.basicAuthPaths.some((prefix) => covers(prefix, readings))
-    ? http.basicAuth
-    : undefined;
+/** True if any restriction applies to the target. */
+export function isRestrictedTarget(http: HttpOptions | undefined, target: string): boolean {
+  return describeChecks(http, listReadings(target)) !== undefined;
+}
+
+export function needsPassword(http: HttpOptions | undefined, target: string): boolean {
+  return (
+    http?.basicAuth !== undefined && isListed(http, http.basicAuthPaths && listReadings(target))
+  );
+}
+
+/** The restrictions that apply, as a text to compare. Only a password can be for some paths. */
+function describeChecks(http: HttpOptions | undefined, readings: Readings): string | undefined {
+  if (http === undefined) return undefined;
+  const checks = listRestrictions(http)
+    .filter((restriction) => restriction !== "basicAuth" || isListed(http, readings))
+    .map((restriction) => [restriction, http[restriction]]);
+  return checks.length === 0 ? undefined : JSON.stringify(checks);
+}
+
+function isListed({ basicAuthPaths }: HttpOptions, readings: Readings): boolean {
+  if (basicAuthPaths === undefined || readings === undefined) return true;
+  return basicAuthPaths.some((prefix) => covers(prefix, readings));
 }
 
 /** `/admin` covers `/admin/x` and `/admin.json`. Only `/admin*` covers `/admins`. */

@@ -8,7 +8,7 @@ import { encodeProxyHeader } from "../proxy-header.ts";
 import type { EntryEvidence } from "./entry-evidence.ts";
 import { parseRequestHeadText } from "./http-head.ts";
 import { formatUpstreamRequest } from "./http-rewrite.ts";
-import { needsPassword } from "./path-guard.ts";
+import { isRestrictedTarget } from "./path-guard.ts";
 
 /** A host as a service states it. It has no character that could end a header. */
 const STATED_HOST = /^(\*\.)?[\w.-]{1,253}$/;
@@ -77,7 +77,7 @@ function findProbedRoute(
 function isForwarded({ options, redirectTo, targetPort }: PortRoute, task: LocalTask): boolean {
   const { protocol, http } = options;
   if (protocol === "tcp" || redirectTo !== undefined) return false;
-  if (http?.basicAuth !== undefined && needsPassword(http, "/")) return false;
+  if (isRestrictedTarget(http, "/")) return false;
   return task.targetPorts.includes(targetPort);
 }
 

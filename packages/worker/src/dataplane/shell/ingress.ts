@@ -2,8 +2,9 @@
 
 import { closeSync } from "node:fs";
 import type { Timer } from "@skein/common/io/clock";
+import { mayRestrictMore } from "@skein/common/model/access";
 import { readHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
-import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
+import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { pollUntil } from "@skein/common/system/poll";
 import { untilTickMs } from "@skein/common/time";
 import { ArraySet } from "../array-set.ts";
@@ -133,7 +134,9 @@ export class Ingress {
     const before = this.#plan.services;
     this.#plan = plan;
     this.#context.gate.serve(plan);
-    if ([...plan.services].some(([name, { http }]) => isNewlyProtected(http, before.get(name)))) {
+    if (
+      [...plan.services].some(([name, { http }]) => mayRestrictMore(http, before.get(name)?.http))
+    ) {
       for (const client of this.#clients) if (client.isUnchecked?.() === true) client.shut();
     }
     this.#bySource = [...plan.services.values()].some(({ policy }) => policy === "source-hash");
@@ -336,13 +339,4 @@ export class Ingress {
     if (protocol === "http") new HttpConnection(this.#context, conn, server).start(early);
     else new TcpConnection(this.#context, conn, { server, sniffs: protocol === "auto", early });
   }
-}
-
-function isNewlyProtected(
-  now: IngressOptions["http"],
-  before: IngressOptions | undefined,
-): boolean {
-  const { basicAuth, basicAuthPaths } = before?.http ?? {};
-  if (now?.basicAuth === undefined) return false;
-  return basicAuth === undefined || basicAuthPaths?.join() !== now.basicAuthPaths?.join();
 }

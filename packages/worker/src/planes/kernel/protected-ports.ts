@@ -1,7 +1,9 @@
 /**
- * Resets the connections that the kernel still forwards to a service with authentication. They are
- * from before the label: conntrack keeps their translation, so they never reach the ingress.
+ * Resets the connections that the kernel still forwards to a service that restricts access. They
+ * are from before the label: conntrack keeps their translation, so they never reach the ingress.
  */
+
+import { restrictsAccess } from "@skein/common/model/access";
 import { HTTP_PORT, HTTPS_PORT } from "@skein/common/model/domain";
 import type { NftRulesInput } from "./plan.ts";
 
@@ -9,7 +11,7 @@ export function buildNftProtectedChain(input: NftRulesInput): readonly string[] 
   const { node, routes, listenAddresses = [node.address] } = input;
   const fronts = listenAddresses.filter((address) => !address.includes(":"));
   const ports = routes
-    .filter(({ ingress }) => ingress?.http?.basicAuth !== undefined)
+    .filter(({ ingress }) => restrictsAccess(ingress?.http))
     .flatMap(({ ports: own, domain }) => [
       ...own.map(({ publishedPort }) => publishedPort),
       ...(domain === undefined ? [] : [HTTP_PORT, HTTPS_PORT]),

@@ -4,6 +4,7 @@
  * is refused.
  */
 import type { Log } from "@skein/common/io/log";
+import { listRestrictions, type Restriction, restrictsAccess } from "@skein/common/model/access";
 import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
@@ -42,10 +43,22 @@ export interface GateRequest {
   readonly client: string;
 }
 
-/** False if the request's path has gained authentication since it was admitted. */
-export function mayReachTask({ http }: IngressOptions, admitted: AdmittedRequest | undefined) {
-  if (http?.basicAuth === undefined || admitted?.user !== undefined) return true;
-  return admitted?.openTarget !== undefined && !needsPassword(http, admitted.openTarget);
+type AdmissionCheck = (http: HttpOptions | undefined, admitted: AdmittedRequest) => boolean;
+
+/** Whether a request that was admitted earlier passes the restriction as it is now. */
+const STILL_PASSES: Readonly<Record<Restriction, AdmissionCheck>> = {
+  basicAuth: (http, { user, openTarget }) =>
+    user !== undefined || (openTarget !== undefined && !needsPassword(http, openTarget)),
+};
+
+/** False if the service has gained a restriction that the request was not checked against. */
+export function mayReachTask(
+  { http }: IngressOptions,
+  admitted: AdmittedRequest | undefined,
+): boolean {
+  if (!restrictsAccess(http)) return true;
+  if (admitted === undefined) return false;
+  return listRestrictions(http).every((restriction) => STILL_PASSES[restriction](http, admitted));
 }
 export const NOT_ADMITTED = "the service has just begun to require authentication";
 
@@ -69,7 +82,8 @@ export class RequestGate {
     for (const [port, rules] of gated) {
       const named = rules.flatMap(({ options }) => options.http?.basicAuth ?? []);
       for (const name of named) secrets.add(name);
-      const isShared = named.length > 0 && rules.length > 1;
+      const isShared =
+        rules.length > 1 && rules.some(({ options }) => restrictsAccess(options.http));
       this.#ports.set(port, isShared ? { rules, guard: new PathGuard(rules) } : { rules });
     }
     for (const name of this.#secrets) if (!secrets.has(name)) this.#users.delete(name);
