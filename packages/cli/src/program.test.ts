@@ -53,10 +53,11 @@ describe("the skein program", () => {
     expect(headings).not.to.include("Commands:");
   });
 
-  it("has a first help of about 25 commands that exist", () => {
-    const rows = program.helpInformation().match(/^ {2}\S.*?(?= {2})/gm) ?? [];
+  it("has a first help of about 30 commands that exist", () => {
+    const rows = program.helpInformation().match(/^ {2}\w+(, \w+)*/gm) ?? [];
     const names = rows.flatMap((row) => row.trim().split(", "));
-    expect(names.length).to.be.within(20, 27);
+    expect(names.length).to.be.within(20, 30);
+    expect(names).to.include.members(["stack", "volume", "secret", "backup"]);
     expect(program.commands.map((command) => command.name())).to.include.members(names);
   });
 

@@ -11,15 +11,17 @@ Cluster:
   node               List, drain and remove nodes
   join, leave        Add this machine to another cluster, or take it out
 
-Services:
-  run                Run a project or a program as a service
-  deploy             Create or update a stack from a Compose file
-  ls, ps             List services, or their tasks
-  logs, exec         Show the logs of tasks, or run a command in one
-  update, rollback   Change a service, or go back to an earlier version
-  scale, restart     Set the number of replicas, or replace them one by one
-  rm                 Remove services
-  service            Create a service from a container image, and more
+Stacks, which are apps from Compose files:
+  deploy             Create or update a stack
+  stack              List, roll back and remove stacks
+  volume, secret     Move and restore volumes, or manage passwords and keys
+  backup             Back up the cluster and its volumes
+
+Services, alone or in a stack:
+  run, service       Run a project, a program or an image as a service
+  ls, ps, logs, exec List services or tasks, show their logs, run a command
+  update, rollback   Change one service, or take it back to an earlier version
+  scale, restart, rm Set a service's replicas, replace them, or remove it
 
 Failures, on a local cluster:
   chaos, demo, learn Test your app, watch a failover, or run guided experiments
