@@ -49,6 +49,12 @@ describe("a deployment with a trial", () => {
     expect([code, await visit()]).to.deep.equal([1, "1"]);
   });
 
+  it("names the stack's command if a service's rollback gets the stack", async () => {
+    const { code, err } = await shell.skein(["--host", cluster.host, "rollback", "shop"]);
+    expect(err).to.include(`\nRun: skein --host ${cluster.host} stack rollback shop\n`);
+    expect(code).to.equal(1);
+  });
+
   it("says what it saw of a good version", async () => {
     const { code, err } = await withVisitors(deploy(3, "8s"));
     expect(err).to.match(/on trial for 8 s\n.*the trial has ended: 0 of \d+ requests failed/s);

@@ -37,7 +37,7 @@ export async function runProgram(
     checkWorkingDirectory();
     await program.parseAsync(args, { from: "user" });
   } catch (error) {
-    process.exitCode = report(error);
+    process.exitCode = report(await improveRemedy(error));
   } finally {
     process.off("beforeExit", unfinished);
   }
@@ -53,6 +53,16 @@ function checkWorkingDirectory(): void {
       `Cannot run ${name}: the working directory no longer exists\nChange to another directory.`,
     );
   }
+}
+
+async function improveRemedy(error: unknown): Promise<unknown> {
+  if (!(error instanceof CommandError)) return error;
+  const { explainMistakenNames } = await import("./commands/help/mistaken-name.ts");
+  // The first error matters more than a failure to explain it.
+  const message = await explainMistakenNames(findCommand(), error.message).catch(
+    () => error.message,
+  );
+  return new CommandError(message);
 }
 
 function report(error: unknown): number {

@@ -1,6 +1,7 @@
 /** `stop` is a verb of other tools. It prints the Skein command for the object that it names. */
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { shellQuote } from "../../output/text.ts";
+import { explainStackName } from "../help/mistaken-name.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute, connectApi, getServiceName } from "../shared/requests.ts";
 import { CommandError, findLocalCluster, type GlobalFlags, printNotice } from "../shared/target.ts";
@@ -52,5 +53,6 @@ async function suggestForName(name: string, flags: GlobalFlags): Promise<string>
   if ((await tryCallRoute(api, "GET /nodes/{id}", { id: name, isExact: true })).ok) {
     return `A drained node runs no tasks.\nRun: ${self} node update --availability drain ${word}`;
   }
-  return `No service or node is named ${name}.\nRun: ${self} status`;
+  const stack = await explainStackName(api, { self, verb: "stop", name });
+  return stack ?? `No service or node is named ${name}.\nRun: ${self} status`;
 }
