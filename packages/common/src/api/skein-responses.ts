@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
 import { siteResultSchema } from "../model/site.ts";
-import { releaseFailureSchema } from "../model/stack.ts";
+import { deploymentFailureSchema } from "../model/stack.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
 import { rolloutSchema, specDigestsSchema } from "./rollout.ts";
@@ -213,7 +213,7 @@ export const stackResponseSchema = v.looseObject({
       Abandoned: v.exactOptional(v.boolean()),
       /** Absent for a revision of an earlier release. */
       Outcome: v.exactOptional(v.string()),
-      Failure: v.exactOptional(releaseFailureSchema),
+      Failure: v.exactOptional(deploymentFailureSchema),
       /** What the stack's ports and domains answered in the end, if they were watched. */
       Site: v.exactOptional(siteResultSchema),
       /** The services whose image or bundle was evicted, so that a rollback is refused. */

@@ -124,7 +124,7 @@ export const FEATURES = {
   /** A service's `trial`, a task's `servingSince`, and the `cause` of a failed update. */
   trials: 16,
   /** The outcome of a stack's revision, and the automatic rollback of a failed one. */
-  releaseOutcomes: 16,
+  deploymentOutcomes: 16,
   /** An image's `transient`, and the eviction of images and bundle versions. */
   eviction: 16,
   /** A volume set's `isAutomatic` and `released`. */

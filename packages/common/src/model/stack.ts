@@ -47,7 +47,7 @@ const undoRowSchema = v.object({
 });
 export type UndoRow = Decoded<typeof undoRowSchema>;
 
-export const releaseFailureSchema = v.object({
+export const deploymentFailureSchema = v.object({
   service: shortText,
   reason: shortText,
   taskId: v.exactOptional(shortText),
@@ -62,10 +62,10 @@ export const releaseFailureSchema = v.object({
   /** The site did worse after the automatic rollback, so that was undone. */
   wentForward: mark,
 });
-export type DeploymentFailure = Decoded<typeof releaseFailureSchema>;
+export type DeploymentFailure = Decoded<typeof deploymentFailureSchema>;
 
 /** What a deployment does to one service. */
-export const releaseChangeSchema = v.object({
+export const deploymentChangeSchema = v.object({
   name: shortText,
   /** A failure of this service starts an automatic rollback. */
   returns: flag,
@@ -84,13 +84,13 @@ export const releaseChangeSchema = v.object({
   /** With that update, `before` is a version that has never run. */
   isUntried: mark,
 });
-export type DeploymentChange = Decoded<typeof releaseChangeSchema>;
+export type DeploymentChange = Decoded<typeof deploymentChangeSchema>;
 
 /** What the leader has found out about a running deployment. Since command version 17. */
 export const observationsSchema = v.object({
   site: v.exactOptional(siteReportSchema),
   /** A failure whose automatic rollback waits for evidence, since `at` on the store's clock. */
-  pending: v.exactOptional(v.object({ failure: releaseFailureSchema, at: count })),
+  pending: v.exactOptional(v.object({ failure: deploymentFailureSchema, at: count })),
   /** Since that failure: whether each service's new version has left its volumes as they were. */
   volumes: v.exactOptional(v.array(v.object({ service: shortText, isUntouched: flag }))),
 });
@@ -110,11 +110,11 @@ export const automaticRollbackSchema = v.object({
 });
 export type AutomaticRollback = Decoded<typeof automaticRollbackSchema>;
 
-const stackReleaseSchema = v.object({
+const deploymentSchema = v.object({
   /** Raft index and store time of the deployment. */
   index: count,
   startedAt: count,
-  changes: v.array(releaseChangeSchema),
+  changes: v.array(deploymentChangeSchema),
   /** Absent if the site is not watched. Since command version 17. */
   baseline: v.exactOptional(siteBaselineSchema),
   observed: v.exactOptional(observationsSchema),
@@ -124,7 +124,7 @@ const stackReleaseSchema = v.object({
   /** The row's version before the reports that have been its only writes since. */
   reportedAfter: v.exactOptional(count),
 });
-export type Deployment = Decoded<typeof stackReleaseSchema>;
+export type Deployment = Decoded<typeof deploymentSchema>;
 
 /** A reading of the leader's Raft index and store time. No client's clock is part of it. */
 export const timestampSchema = v.object({ index: count, time: count });
@@ -150,7 +150,7 @@ export const stackRevisionSchema = v.object({
   outcome: v.exactOptional(
     v.picklist(["deploying", "succeeded", "failed", "superseded", "returned"]),
   ),
-  failure: v.exactOptional(releaseFailureSchema),
+  failure: v.exactOptional(deploymentFailureSchema),
   /** Since command version 17. Absent if the site was not watched. */
   site: v.exactOptional(siteResultSchema),
 });
@@ -165,7 +165,7 @@ export const stackSchema = v.object({
   /** Oldest first; the last one is in effect. */
   revisions: v.array(stackRevisionSchema),
   /** The changes that have neither succeeded nor been undone. Since command version 16. */
-  release: v.exactOptional(stackReleaseSchema),
+  release: v.exactOptional(deploymentSchema),
 });
 export type Stack = Decoded<typeof stackSchema>;
 

@@ -21,7 +21,7 @@ export const COMMAND_VERSION_FIRST = 1;
  */
 const LATER_KINDS: Partial<Record<Command["kind"], Feature>> = {
   "change-images": "images",
-  "end-release": "releaseOutcomes",
+  "end-release": "deploymentOutcomes",
   "hold-service": "heldChanges",
   "release-service": "heldChanges",
   "reinstate-tasks": "fallbacks",
@@ -124,8 +124,8 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
     "portAddress",
     serviceField(({ ports }) => ports.some(({ hostAddress }) => hostAddress !== undefined)),
   ],
-  ["releaseOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
-  ["releaseOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
+  ["deploymentOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
+  ["deploymentOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
   ["lostWrites", usesLostWrites],
   ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],

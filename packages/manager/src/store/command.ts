@@ -42,9 +42,9 @@ import {
 import { siteBaselineSchema, siteResultSchema } from "@skein/common/model/site";
 import {
   automaticRollbackSchema,
+  deploymentChangeSchema,
+  deploymentFailureSchema,
   observationsSchema,
-  releaseChangeSchema,
-  releaseFailureSchema,
   stackRevisionSchema,
 } from "@skein/common/model/stack";
 import { taskStatusSchema } from "@skein/common/model/task";
@@ -186,7 +186,7 @@ const simpleCommandSchema = variant("kind", [
     /** The write undoes a failed deployment, and counts as a rollback. */
     undoes: v.exactOptional(v.pick(updateStatusSchema, ["failedTask", "reason"])),
     /** The write joins its stack's running deployment, whose change it amends. */
-    joins: v.exactOptional(v.pick(releaseChangeSchema, ["index", "before", "isUntried"])),
+    joins: v.exactOptional(v.pick(deploymentChangeSchema, ["index", "before", "isUntried"])),
   }),
   /** Records a trial's evidence or its end. A no-op unless the trial of `since` is still open. */
   v.object({
@@ -453,7 +453,7 @@ const writeStackSchema = v.object({
   changes: v.exactOptional(
     v.array(
       v.object({
-        ...v.pick(releaseChangeSchema, [
+        ...v.pick(deploymentChangeSchema, [
           "name",
           "returns",
           "spec",
@@ -479,7 +479,7 @@ const endReleaseSchema = v.object({
   kind: v.literal("end-release"),
   stackId: id<StackId>(),
   version: count,
-  failure: v.exactOptional(releaseFailureSchema),
+  failure: v.exactOptional(deploymentFailureSchema),
   /** The automatic rollback is supervised from here on. */
   rollback: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing", "hasSiteFailed"])),
   site: v.exactOptional(siteResultSchema),

@@ -33,14 +33,14 @@ export function listUnneeded(view: ClusterView): readonly Evictable[] {
   return [...images, ...bundles].filter(({ id }) => !needed.has(id));
 }
 
-/** What runs, is about to run, or would run after a plain rollback or an automatic return. */
+/** What runs, is about to run, or would run after a plain rollback or an automatic one. */
 function findNeededDigests(view: ClusterView): ReadonlySet<string> {
   const stacks = view.stacks.list();
   const revisions = stacks.flatMap((stack) => [
     stack.revisions.at(-1),
     findRollbackTarget(stack.revisions),
   ]);
-  const ofReleases = stacks
+  const ofDeployments = stacks
     .flatMap(({ release }) => release?.changes ?? [])
     .flatMap(({ spec, before }) => [spec, before]);
   const ofServices = view.services
@@ -54,7 +54,7 @@ function findNeededDigests(view: ClusterView): ReadonlySet<string> {
 
   const texts = [
     ...revisions.flatMap((revision) => revision?.compose ?? []),
-    ...[...ofReleases, ...ofServices].flatMap((spec) => (spec ? listSources(spec.task) : [])),
+    ...[...ofDeployments, ...ofServices].flatMap((spec) => (spec ? listSources(spec.task) : [])),
     ...tasks.flatMap(({ spec }) => listSources(spec)),
   ];
   return new Set(texts.flatMap((text) => text.match(/sha256:[0-9a-f]{64}/g) ?? []));

@@ -10,7 +10,7 @@ type Write = CommandOf<"write-stack">;
 type End = CommandOf<"end-release">;
 
 export function drawDeploymentCommand(view: ClusterView, draw: Draw, write: Write): Command {
-  if (!hasFeature(view.cluster, "releaseOutcomes")) return write;
+  if (!hasFeature(view.cluster, "deploymentOutcomes")) return write;
   const stack = view.stacks.list().find(isSupervised);
   if (stack === undefined) return start(view, draw, write);
 

@@ -40,7 +40,7 @@ import { serviceSpecToEngine } from "../engine/service.ts";
 import type { ServiceSpecContext } from "../engine/service-spec.ts";
 import { buildServiceUpdate, createNameResolvers, type ServiceWrite } from "../services.ts";
 import { mergeEdit } from "./merge-edit.ts";
-import { isReleaseJob } from "./plan-order.ts";
+import { isDeploymentJob } from "./plan-order.ts";
 
 type Update = CommandOf<"update-service">;
 type Defaults = Pick<ServiceSpecContext, "defaultDirectory" | "userIn">;
@@ -107,7 +107,8 @@ function staysOnNewVersion(service: Service, change: DeploymentChange, { to }: U
 /** Rolling back a migration does not run its old version. */
 function withoutRerun(view: ClusterView, command: Update): Update {
   const specs = listActiveServices(view).map(({ spec, held }) => held?.spec ?? spec);
-  const isRestored = hasFeature(view.cluster, "heldChanges") && isReleaseJob(command.spec, specs);
+  const isRestored =
+    hasFeature(view.cluster, "heldChanges") && isDeploymentJob(command.spec, specs);
   return isRestored ? { ...command, run: false } : command;
 }
 

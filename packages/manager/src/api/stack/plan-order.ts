@@ -39,7 +39,10 @@ export interface WantedService {
 }
 
 /** True for a job that runs once per deployment, before one of these services. */
-export function isReleaseJob({ name, mode }: ServiceSpec, specs: readonly ServiceSpec[]): boolean {
+export function isDeploymentJob(
+  { name, mode }: ServiceSpec,
+  specs: readonly ServiceSpec[],
+): boolean {
   if (!isJob(mode) || getJobSchedule(mode) !== undefined) return false;
   return specs
     .flatMap(listReleaseConditions)
@@ -84,7 +87,7 @@ export class OrderPlanner {
     const isLeftOut = this.#only?.includes(spec.name) === false;
     if (isLeftOut && (!isRetried || this.#kept.includes(spec.name))) return [];
 
-    const isRestored = this.#isSupported && this.#isRollback && isReleaseJob(spec, this.#specs);
+    const isRestored = this.#isSupported && this.#isRollback && isDeploymentJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
     const dependsOn = this.#findHold(wanted);
     if (found === undefined) return [{ ...write, ...omitUndefined({ dependsOn }) }];
@@ -202,7 +205,7 @@ export class OrderPlanner {
   #needsRerun({ found, command }: WantedService): boolean {
     if (found === undefined || !this.#isSupported || this.#isRollback) return false;
     if (found.job === undefined) return false;
-    if (!isReleaseJob(command.spec, this.#specs) && !findRetry(this.#view, found)) return false;
+    if (!isDeploymentJob(command.spec, this.#specs) && !findRetry(this.#view, found)) return false;
     const { state, tasks } = summarizeJobRun(this.#view, found);
     const isRunning = tasks.some(({ status }) => status.state === "running");
     return (state === "failed" || state === "retrying") && !isRunning;

@@ -29,14 +29,14 @@ import { belongsToStack, findStack, type StackPlanPart, type StackRequest } from
 /** True if the deployment replaces a version that has worked, and is judged against it. */
 function isJudged(
   view: ClusterView,
-  { name, revision, forbidsReturn }: StackRequest,
+  { name, revision, forbidsAutomaticRollback }: StackRequest,
   services: readonly StackService[],
 ): boolean {
   const hasWorked = findStack(view, name)?.revisions.some(
     (row) => isGoodRevision(row) && row.outcome !== "superseded",
   );
   const isGuarded = services.some((service) => isGuardedDeployment(view, service));
-  return revision === undefined && !forbidsReturn && hasWorked === true && isGuarded;
+  return revision === undefined && !forbidsAutomaticRollback && hasWorked === true && isGuarded;
 }
 
 /** The names of the services whose failure starts an automatic rollback. */
@@ -47,11 +47,11 @@ export function listRollbackTriggers(
 ): readonly string[] {
   if (!isJudged(view, request, services)) return [];
 
-  const returning = services.filter(
+  const triggers = services.filter(
     ({ deploy }) => (deploy.update?.["FailureAction"] ?? "rollback") === "rollback",
   );
   // Jobs have no update settings, so they follow the other services.
-  return returning.every(isComposeJob) ? [] : returning.map(({ key }) => `${request.name}_${key}`);
+  return triggers.every(isComposeJob) ? [] : triggers.map(({ key }) => `${request.name}_${key}`);
 }
 
 /** The site is watched if the stack publishes a port, and the deployment changes a service. */
@@ -86,7 +86,7 @@ export function planDeploymentChanges(
   { changes, steps }: StackPlanPart,
   triggers: readonly string[],
 ): Pick<CommandOf<"write-stack">, "changes"> {
-  if (!hasFeature(view.cluster, "releaseOutcomes")) return {};
+  if (!hasFeature(view.cluster, "deploymentOutcomes")) return {};
   const stack = findStack(view, request.name);
   const earlier = stack ? listUnprovenChanges(view, stack) : [];
   const { index = 0 } = stack?.release ?? {};

@@ -12,7 +12,7 @@ import {
   shop,
 } from "./small-stack.testing.ts";
 
-/** A local cluster, which leaves a failed release in place. */
+/** A local cluster, which leaves a failed deployment in place. */
 class Stack extends SmallStack {
   override join(name: string): NodeId {
     const nodeId = super.join(name);

@@ -65,7 +65,7 @@ const stackDeploy = linearizable(async (backend, request) => {
   const isAware = orThrow(parseBoolParameter("paths", getParameter(request, "paths")));
   const paths = orThrow(readPathRequest(Reflect.get(Object(body), "Paths"), isAware));
   // The released clients that know paths are also those that compare `SpecDigests`.
-  const stackRequest = { ...read, ...paths, forbidsReturn: !isAware };
+  const stackRequest = { ...read, ...paths, forbidsAutomaticRollback: !isAware };
   return deploy(backend, request, { stackRequest, dry });
 });
 
