@@ -167,9 +167,15 @@ describe("the labels that restrict access", () => {
         }
       });
 
-      it("has no row with both its ports and its tasks, which an old node would serve", () => {
+      it("is not served by a node that would drop its field", () => {
         const rows = splitRoute(toRoute(labels));
         expect(rows.map(({ ports }) => ports.length)).to.deep.equal([0, 1]);
+
+        // Released nodes join the rows by `portsOf`, and know no restriction but the password.
+        const isJoined = rows.some(({ portsOf }) => portsOf !== undefined);
+        expect(isJoined, "Split the route by a new field").to.equal(
+          name === "skein.http.basic-auth",
+        );
       });
     });
   }
