@@ -54,7 +54,7 @@ import {
 export interface StackServicePlan extends StackPlanPart {
   readonly warnings: readonly string[];
   readonly newPorts: readonly number[];
-  /** The services whose current spec stays in force for now, or comes back if the deployment fails. */
+  /** The services whose spec stays in force for now, or comes back if the deployment fails. */
   readonly unchanged: readonly Service[];
 }
 
