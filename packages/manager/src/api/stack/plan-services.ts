@@ -54,7 +54,7 @@ import {
 export interface StackServicePlan extends StackPlanPart {
   readonly warnings: readonly string[];
   readonly newPorts: readonly number[];
-  /** The services whose current spec stays in force for now, or comes back if the release fails. */
+  /** The services whose spec stays in force for now, or comes back if the deployment fails. */
   readonly unchanged: readonly Service[];
 }
 
@@ -167,7 +167,7 @@ function combineFailures(
 }
 
 /**
- * Swarm and releases before 0.5.0 ignore `network_mode: host`. Moving a service that they created
+ * Swarm and releases before 0.9.0 ignore `network_mode: host`. Moving a service that they created
  * would open all its ports on the node, although its file has not changed.
  */
 function planKeepingNetworks(
