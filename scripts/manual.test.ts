@@ -23,6 +23,12 @@ const UNITS: Readonly<Record<string, number>> = {
   days: 86_400_000,
 };
 
+/** The other reference pages quote commands in part, or are generated from the commands. */
+const REFERENCE_WITH_COMMANDS = `access backups chaos deployments failures images logs networking
+  networks nodes paths secrets security services stacks swarm-differences updates volumes`.split(
+  /\s+/,
+);
+
 const read = (path: string): string => readFileSync(path, "utf8");
 
 const program = await createProgram();
@@ -34,11 +40,10 @@ describe("the manual", () => {
     "README.md",
     "CONTRIBUTING.md",
     "examples/**/*.md",
-    "docs/tutorial.md",
-    "docs/concepts.md",
+    "docs/*.md",
     "docs/guides/**",
     "docs/operations/**",
-    "docs/reference/swarm-differences.md",
+    ...REFERENCE_WITH_COMMANDS.map((name) => `docs/reference/${name}.md`),
   );
 
   it("detects unknown commands and options in blocks and inline code", () => {

@@ -17,6 +17,7 @@ import {
 import { checkPages } from "./tidy/check-pages.ts";
 import { checkHistory, checkLengths, checkSourceVersions } from "./tidy/check-prose.ts";
 import { checkLabels, checkNames } from "./tidy/check-tree.ts";
+import { checkWidths } from "./tidy/check-width.ts";
 import { type Finding, printFinding } from "./tidy/finding.ts";
 import { type Import, listImports } from "./tidy/imports.ts";
 import { zoneOf } from "./tidy/zones.ts";
@@ -44,6 +45,7 @@ findings.push(
   ...checkHistory(pages, versions),
   ...checkSourceVersions(sources, versions),
   ...checkLengths(pages),
+  ...checkWidths(pages),
   ...checkLayers(production),
   ...checkMap(findFiles("packages/*/src/**"), read(MAP_PAGE)),
   ...checkTestMap(files, read(TEST_MAP_PAGE)),

@@ -52,7 +52,7 @@ export const RELEASES: readonly Release[] = [
     version: "0.2.0",
     formats: { COMMAND_VERSION: 7, STEP_FORMAT: 2 },
     features: [
-      "[Keeping tasks that are suspect](failures.md), and the related changes to updates",
+      "[Keeping tasks that are suspect](../reference/failures.md), and the related changes to updates",
       "changing `--dispatcher-heartbeat`",
       "a `ForceUpdate` above 2^53 - 1",
       "domains",

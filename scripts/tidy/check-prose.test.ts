@@ -70,7 +70,7 @@ describe("tidy of page lengths", () => {
   });
 
   it("lets pages for look-up be longer", () => {
-    const names = ["troubleshooting", "security", "versions"];
+    const names = ["troubleshooting", "versions"];
     const paths = names.map((name) => `docs/operations/${name}.md`);
     expect(findLong(5000, [...paths, "docs/reference/a.md", "README.md"])).to.deep.equal([]);
   });

@@ -23,10 +23,8 @@ const OTHER_PROGRAM = /\b(?:restic|crun|catatonit|nftables|esbuild|wrk|node_expo
 const TASK_WORDS_MAX = 1500;
 const TASK_PAGE = /^docs\/(?:guides|operations)\//;
 
-/** These are for look-up, by symptom, threat or version. */
-const LONG_PAGES = ["troubleshooting", "security", "versions"].map(
-  (name) => `docs/operations/${name}.md`,
-);
+/** These are for look-up, by symptom or version. */
+const LONG_PAGES = ["troubleshooting", "versions"].map((name) => `docs/operations/${name}.md`);
 
 /** `versions` has every release, oldest first. Pages may name the last, which is current. */
 export function checkHistory(pages: Pages, versions: readonly string[]): readonly Finding[] {

@@ -1,6 +1,6 @@
 /**
- * Tests examples/five-services, a stack of five services, with `skein stack` and `docker stack`: deploy,
- * redeploy, update under load, rollback and removal.
+ * Tests examples/five-services with `skein stack` and `docker stack`: deploy, redeploy,
+ * update under load, rollback and removal.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { get } from "node:http";

@@ -62,7 +62,7 @@ async function improveRemedy(error: unknown): Promise<unknown> {
   const message = await explainMistakenNames(findCommand(), error.message).catch(
     () => error.message,
   );
-  return new CommandError(message);
+  return message === error.message ? error : new CommandError(message);
 }
 
 function report(error: unknown): number {
