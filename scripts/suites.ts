@@ -142,6 +142,7 @@ const ONLY_LONG = [
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
   "test/released/backups.test.ts", // test/machines/disaster.test.ts
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
+  "test/released/trial.test.ts", // test/released/mixed-cluster.test.ts, and test/cli/trial.test.ts
 ];
 
 /** The same, for tests that need a browser. */
