@@ -201,6 +201,11 @@ describe("a build", function () {
       expect([diff.From.Number, diff.To.Number, diff.Lines]).to.deep.equal([1, 1, []]);
     });
 
+    it("prints a generated Dockerfile although the shell has created an empty one", async () => {
+      const context = bench.context({ Dockerfile: "", "server.js": "" });
+      expect(await bench.cluster.skein("build", "--print", context)).to.match(/^FROM /m);
+    });
+
     it("runs a directory by its Dockerfile, and warns of a key file in it", async () => {
       const context = from("EXPOSE 81\nSTOPSIGNAL KILL\nCMD sleep 999", { ".env": "A=1" });
       const { code, err } = await bench.cluster.attempt("run", context, "-dq", "--name", "own");

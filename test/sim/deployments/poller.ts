@@ -96,7 +96,10 @@ export class SimPoller {
     const response = this.#cluster.respond(task, { client: "probe", target: "/" });
     if (response === undefined) return { outcome: "failed", afterMs: 1 };
     return response.afterMs < SITE_PROBE_TIMEOUT_MS
-      ? { outcome: judgeProbeStatus(response.status), afterMs: response.afterMs }
+      ? {
+          outcome: judgeProbeStatus(response.status, probe.host !== undefined),
+          afterMs: response.afterMs,
+        }
       : { outcome: "failed", afterMs: SITE_PROBE_TIMEOUT_MS };
   }
 }

@@ -43,5 +43,5 @@ export const siteProbeResponseSchema = v.object({
   outcome: v.picklist(["answered", "failed", "unknown"]),
 });
 
-/** `unknown` is no evidence: a 4xx status, a task that has ended, or a silent node. */
+/** `unknown` is no evidence: most 4xx statuses, a task that has ended, or a silent node. */
 export type ProbeOutcome = Decoded<typeof siteProbeResponseSchema>["outcome"];

@@ -11,6 +11,8 @@
  *       old cluster. Ended tasks stay ended, or a completed job would run again.
  *   J4. An address of the old pool moves to the same offset in the new pool.
  */
+
+import { lastCronTime, parseCron } from "@skein/common/cron";
 import { compareIds, type NodeId } from "@skein/common/ids";
 import { formatAddress, formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
 import { type Cluster } from "@skein/common/model/cluster";
@@ -20,6 +22,7 @@ import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
+import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
@@ -231,13 +234,27 @@ const NOT_DESCRIBED: Node["description"] = {
   hostKey: "",
 };
 
-function rebaseService({ moved }: RebaseContext, service: Service): Service {
+function rebaseService({ moved, plan }: RebaseContext, service: Service): Service {
   const { vips, ingressAddress } = service;
   return {
-    ...service,
+    ...skipMissedRun(service, plan.at),
     ...(vips === undefined ? {} : { vips: movedAll(moved, vips) }),
     ...(ingressAddress === undefined ? {} : { ingressAddress: moved(ingressAddress) }),
   };
+}
+
+/**
+ * The old cluster may have made a run that was due since the backup. A late one would also start
+ * before the volumes are back.
+ */
+function skipMissedRun(service: Service, wall: number): Service {
+  const { job, spec } = service;
+  const times = parseCron(getJobSchedule(spec.mode)?.cron ?? "");
+  const scheduledFor = times.ok ? (lastCronTime(times.value, wall) ?? 0) : 0;
+  if (job === undefined || scheduledFor <= (job.scheduledFor ?? 0)) return service;
+
+  const skipped = "it was due before the cluster was restored";
+  return { ...service, job: { ...job, scheduledFor, skipped } };
 }
 
 /** Clears `servesUntil`, because the old task that was still serving is gone. */

@@ -17,6 +17,13 @@ describe("one run of a health check", () => {
     }
   });
 
+  it("reports both ends of a long output", async () => {
+    const { output } = await check(["/bin/sh", "-c", "echo first; seq 500; echo last; exit 1"]);
+    expect(output)
+      .to.match(/^first 1 2 .*….* 499 500 last$/)
+      .and.have.lengthOf(512);
+  });
+
   it("is skipped if the node's helper fails before the program", async () => {
     const result = await check(["/bin/sh", "-c", ":"], ["/no/such/cgroup"]);
     expect(result).to.include({ skipped: true });

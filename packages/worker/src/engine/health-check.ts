@@ -37,6 +37,15 @@ export function skipHealthCheck(reason: string, clock: Pick<Clock, "wall">): Hea
   return { healthy: false, skipped: true, output, log };
 }
 
+/** Keeps both ends: Node.js prints its error before the stack trace, and Python after it. */
+function summarizeOutput(output: string): string {
+  const line = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+  if (line.length <= HEALTH_OUTPUT_BYTES_MAX) return line;
+
+  const half = HEALTH_OUTPUT_BYTES_MAX / 2;
+  return `${line.slice(0, half)}…${line.slice(1 - half)}`;
+}
+
 export async function runHealthCheck(
   spec: HealthCheckSpec,
   clock: Clock,
@@ -44,10 +53,7 @@ export async function runHealthCheck(
 ): Promise<HealthCheckResult> {
   const startedAt = clock.wall();
   const { exitCode, reason, output = "", skipped } = await run(spec, clock, entrance);
-  const line = output
-    .replaceAll(/[\s\p{Cc}]+/gu, " ")
-    .trim()
-    .slice(0, HEALTH_OUTPUT_BYTES_MAX);
+  const line = summarizeOutput(output);
   if (skipped === true) return skipHealthCheck(line || reason, clock);
   const logged = exitCode === NO_EXIT_CODE ? `${reason}${output && `: ${output}`}` : output;
   const log = { startedAt, endedAt: clock.wall(), exitCode, output: logged };

@@ -5,6 +5,7 @@ import { splitAssignment } from "@skein/common/dockerfile/instructions";
 import { BUILD_SECRETS_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { parseAssignments } from "@skein/common/image/config";
 import * as v from "valibot";
+import { generateNodeDockerfile } from "../../build/node-app.ts";
 import type { ImageBuildOptions } from "../../build/request.ts";
 import { formatSize } from "../../output/text.ts";
 import { toImageName } from "../../stack/builds.ts";
@@ -78,7 +79,9 @@ async function build(directory: string, flags: Flags): Promise<void> {
     noCache: flags.cache === false,
   };
   if (flags.print === true) {
-    const { dockerfile } = prepareBuild(options).context;
+    // With `> Dockerfile`, the shell has just created an empty one.
+    const dockerfile =
+      prepareBuild(options).context.dockerfile || generateNodeDockerfile(options.directory);
     return flags.json === true ? printJson({ dockerfile }) : printText(dockerfile.trimEnd());
   }
   const { ID, Pinned } = await buildImage(

@@ -263,7 +263,7 @@ function describeLoss(op: SetOperation, set: ListedSet, flags: CopyFlags): reado
   const lines = [`${users} will lose everything that was written after that time.`];
   if (owner === undefined) return lines;
   if (owner.nodeState === "ready" && fault === undefined) {
-    lines.push(`The tasks on ${owner.node} are stopped. Their files are kept as a retired copy.`);
+    lines.push(`The tasks on ${owner.node} will stop. Their files are kept as a retired copy.`);
     if (set.operation?.kind !== "promote" || flags.copy) return lines;
     return [
       ...lines,

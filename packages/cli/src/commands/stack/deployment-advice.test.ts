@@ -202,7 +202,8 @@ describe("the last line of a deployment that succeeded", () => {
   const CASES = [
     [ANSWERS, [], /^The site answers: 0 of 8 requests failed\.$/],
     [FAILS, [], /^warning: the site fails, .*: 8 of 8 requests failed$/],
-    [UNSEEN, [checked, unchecked], /no responses.* only crashes\. .*a health check to worker\.$/],
+    [UNSEEN, [checked, unchecked], /no responses.* and health checks\. .*check to worker\.$/],
+    [UNSEEN, [unchecked], /no responses.*, or only 4xx, .* only crashes\. .*check to worker\.$/],
     [UNSEEN, [checked], /no responses.* judged crashes and health checks\.$/],
     [UNSEEN, [], /no responses.* only crashes\.$/],
   ] as const;

@@ -178,10 +178,10 @@ export function describeSuccess(site: SiteResult, judged: readonly JudgedService
     return `warning: the site fails, but probably not because of this deployment: ${site.seen}`;
   }
 
-  const unseen = "Skein saw no responses from the site, so it judged";
+  const unseen = "Skein saw no responses from the site, or only 4xx, so it judged";
   const unchecked = judged.filter(({ hasHealthCheck }) => !hasHealthCheck).map(({ name }) => name);
-  if (judged.length === 0) return `${unseen} only crashes.`;
-  if (unchecked.length === 0) return `${unseen} crashes and health checks.`;
+  const evidence = unchecked.length < judged.length ? "crashes and health checks" : "only crashes";
+  if (unchecked.length === 0) return `${unseen} ${evidence}.`;
   const names = unchecked.sort(compareNames).join(", ");
-  return `${unseen} only crashes. To catch more, add a health check to ${names}.`;
+  return `${unseen} ${evidence}. To catch more, add a health check to ${names}.`;
 }

@@ -7,6 +7,7 @@ import { DeploymentWatcher, needsWatcher } from "../../leader/deployments/watche
 import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { findDeploymentProblems } from "../status/deployment-problems.ts";
+import { findPastFailures } from "../status/past-failures.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
 import { program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
 
@@ -27,6 +28,7 @@ class Stack extends SmallStack {
   answers: (state: string) => boolean = () => true;
   isUntouched = false;
   probes = 0;
+  startsTasks = true;
   readonly #watcher = new DeploymentWatcher();
 
   constructor(historyLimit?: number, version?: number) {
@@ -35,6 +37,9 @@ class Stack extends SmallStack {
       const spec = { name, labels: {}, data: { key: "k", box: new Uint8Array(1) } };
       this.apply({ kind: "create-secret", secretId: secretId(name), spec });
     }
+  }
+  override oblige(): void {
+    if (this.startsTasks) super.oblige();
   }
   override deploy(services: Services, more: object = {}) {
     const secrets = { old: { external: true }, new: { external: true } };
@@ -146,6 +151,39 @@ describe("a failed deployment", () => {
     stack.deploy(app(2, rollsBack, rollsBack));
     expect(stack.crash("web").crash("worker").finish().state).to.equal("web=v1 worker=v1");
     expect(stack.outcomes).to.equal("succeeded failed returned");
+  });
+
+  describe("of a service that has already rolled itself back", () => {
+    const update_config = { order: "start-first", failure_action: "rollback" };
+    const rollsBack = { deploy: { replicas: 2, update_config } };
+
+    function failBeforeServing(): Stack {
+      const stack = live(app(1, rollsBack));
+      stack.startsTasks = false;
+      stack.deploy({ ...app(1), web: app(2, rollsBack)["web"] ?? {} });
+      const newest = stack.view.tasksOfService(stack.named("web").id).at(-1);
+      stack.report(must(newest, "a new task").id, { state: "failed", error: "unhealthy" });
+      stack.startsTasks = true;
+      stack.converge();
+      return stack.finish();
+    }
+
+    it("does not take its old tasks' requests for those of the new version", () => {
+      const stack = failBeforeServing();
+      expect(stack.state).to.equal("web=v1,v1 worker=v1");
+      expect(stack.row("web")).to.deep.equal({ service: "s_web", action: "returned" });
+    });
+
+    it("is one problem, which ends when the user settles on the old version", () => {
+      const stack = failBeforeServing();
+      const listProblems = () => [
+        ...stack.view.stacks.list().flatMap(findDeploymentProblems),
+        ...findPastFailures(stack.view, stack.named("web"), stack.now),
+      ];
+      expect(listProblems()).to.have.length(1);
+      stack.rollBack();
+      expect(listProblems()).to.deep.equal([]);
+    });
   });
 
   it("keeps what was changed by hand before it, and a scale during it", () => {

@@ -3,9 +3,11 @@ import type { ClusterProblem } from "@skein/common/api/status-response";
 import { RESTART_STABLE_MS } from "@skein/common/limits";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
+import { STACK_LABEL } from "@skein/common/model/stack";
 import { isLostWithMachine, type Task, taskName } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
+import { findStack } from "../stack/types.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
 
 /** This many failures of a replica within the window are a crash loop. The history keeps four. */
@@ -23,8 +25,7 @@ export function findPastFailures(
 function findRollback(view: ClusterView, service: Service): readonly ClusterProblem[] {
   const { state, failedTask, reason } = service.updateStatus ?? {};
   if (state !== "rollback_completed" || failedTask === undefined) return [];
-  // The stack reports its own automatic rollback.
-  if (service.returnIndex === service.specIndex) return [];
+  if (isReportedByStack(view, service, failedTask)) return [];
   const { name } = service.spec;
   const error = reason ?? view.tasks.get(failedTask)?.status.error;
   return [
@@ -35,6 +36,13 @@ function findRollback(view: ClusterView, service: Service): readonly ClusterProb
       remedy: `deploy a corrected version, or keep this one: skein service update ${name}`,
     },
   ];
+}
+
+/** The stack has rolled the service back, or itself after the service had gone back. */
+function isReportedByStack(view: ClusterView, service: Service, failedTask: string): boolean {
+  if (service.returnIndex === service.specIndex) return true;
+  const { revisions = [] } = findStack(view, service.spec.labels[STACK_LABEL] ?? "") ?? {};
+  return revisions.some(({ failure }) => failure?.taskId === failedTask && failure.undo);
 }
 
 /** A task that ran for a while resets its slot's count of failures. Only the history shows it. */

@@ -1,4 +1,5 @@
 /** Turns the decisions of an automatic rollback (decide-rollback.ts) into steps and stored rows. */
+
 import { unreachable } from "@skein/common/assert";
 import { serviceId, taskId } from "@skein/common/ids";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
@@ -9,9 +10,11 @@ import {
   findLastFailure,
   type UndoRow,
 } from "@skein/common/model/stack";
+import type { Task } from "@skein/common/model/task";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { TRIAL_MS_DEFAULT } from "../../limits.ts";
 import type { CommandOf } from "../../store/command.ts";
+import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
 import { addTallies, NO_EVIDENCE, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
@@ -184,7 +187,9 @@ function hasServed(state: DeploymentState, row: ServiceProgress): boolean {
   const tasks = listNewTasks(row);
   if (service.job !== undefined) return tasks.some(({ nodeId }) => nodeId !== undefined);
 
-  const served = tasks.filter(({ servingSince }) => servingSince !== undefined);
+  // A service that rolls itself back gives the old tasks that it keeps a new index.
+  const isOld = ({ spec }: Task): boolean => isDeepEqual(spec, row.change.before?.task);
+  const served = tasks.filter((task) => task.servingSince !== undefined && !isOld(task));
   if (!isPublished(service)) {
     const ports = getBackendPorts(state, row);
     const { requests, failures } = state.deployment.observed?.site?.tried ?? NO_REQUESTS;

@@ -205,6 +205,23 @@ describe("the sets of a restored cluster", () => {
   });
 });
 
+describe("the scheduled jobs of a restored cluster", () => {
+  it("do not make up for a run that the old cluster may have made", () => {
+    const schedule = { cron: "@hourly", missed: "latest", overlap: "skip" } as const;
+    const sim = createOriginal();
+    sim.create("job", { mode: { ...JOB, schedule } });
+    sim.advance(HOUR);
+    restore(sim);
+    sim.converge();
+    expect(sim.tasks("job")).to.deep.equal([]);
+    expect(sim.service("job").job?.skipped).to.equal("it was due before the cluster was restored");
+
+    sim.advance(HOUR);
+    sim.converge();
+    expect(sim.describe("job")).to.deep.equal(["job.0 a2 running"]);
+  });
+});
+
 describe("a rehearsal", () => {
   function rehearse(prepare: (sim: SmallCluster) => void = () => undefined): SmallCluster {
     const sim = createOriginal();

@@ -4,7 +4,7 @@ import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import { Balancer } from "../balancer.ts";
-import { planSiteProbe } from "./site-probe.ts";
+import { judgeProbeStatus, planSiteProbe } from "./site-probe.ts";
 
 const WEB: ServiceRoute = { serviceId: serviceId("s1"), name: "web", ports: [], backends: [] };
 const TASK = {
@@ -36,6 +36,17 @@ describe("the plan of a probe", () => {
     expect(found?.head).to.match(/^GET \/ HTTP\/1.1\r\nHost: a.example\r\n/);
     expect(found?.head).to.include("X-Forwarded-Proto: https\r\n");
     expect(plan(routes, { port: 443, host: "c.example" })).to.equal(undefined);
+  });
+
+  it("takes status 400 for a failure only if the service states the host", () => {
+    const judge = (status: number, host: string) => {
+      const found = plan(routes, { port: 443, host }, "x.b.example") ?? expect.fail("no plan");
+      return judgeProbeStatus(status, found.isHostStated);
+    };
+    expect(judge(400, "a.example")).to.equal("failed");
+    expect(judge(400, "*.b.example")).to.equal("unknown");
+    for (const status of [401, 403, 404, 429])
+      expect(judge(status, "a.example")).to.equal("unknown");
   });
 
   it("needs a visitor's host for a wildcard", () => {

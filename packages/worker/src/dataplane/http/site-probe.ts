@@ -28,6 +28,8 @@ export interface ProbePlan {
   readonly asProxy: boolean;
   readonly proxyHeader: Uint8Array | undefined;
   readonly head: string;
+  /** The service states the probe's `Host`, so visitors send the same one. */
+  readonly isHostStated: boolean;
 }
 
 /** Undefined if nothing may be sent. */
@@ -53,11 +55,17 @@ export function planSiteProbe(probe: SiteProbe, node: ProbingNode): ProbePlan | 
     asProxy: usesProxyAddress === true,
     proxyHeader: proxyProtocol ? encodeProxyHeader(server, server) : undefined,
     head,
+    isHostStated: host === probe.host,
   };
 }
 
-export function judgeProbeStatus(status: number): ProbeOutcome {
+/**
+ * A 4xx status may be intended, as for a new login. But a program that calls a plain request for
+ * its own host bad refuses all visitors, as Django does with a wrong `ALLOWED_HOSTS`.
+ */
+export function judgeProbeStatus(status: number, isHostStated: boolean): ProbeOutcome {
   if (status < 400) return "answered";
+  if (status === 400 && isHostStated) return "failed";
   return status < 500 ? "unknown" : "failed";
 }
 

@@ -44,12 +44,13 @@ export class SiteProber {
     return outcome === "failed" && !isStillRunning ? "unknown" : outcome;
   }
 
-  async #send({ address, port, asProxy, proxyHeader, head }: ProbePlan): Promise<ProbeOutcome> {
+  async #send(plan: ProbePlan): Promise<ProbeOutcome> {
+    const { address, port, asProxy, proxyHeader, head } = plan;
     const cleanups: (() => void)[] = [];
     const outcome = await new Promise<ProbeOutcome>((resolve) => {
       const connected = (conn: Conn): void => {
         cleanups.push(() => discard(conn));
-        conn.listen(createHeadReader(resolve));
+        conn.listen(createHeadReader(resolve, plan));
         if (proxyHeader !== undefined) conn.write(proxyHeader);
         conn.writeText(head);
         conn.resume();
@@ -75,7 +76,7 @@ export class SiteProber {
 }
 
 /** Skips interim responses. Only the first call of `done` has the outcome. */
-function createHeadReader(done: (outcome: ProbeOutcome) => void): ConnEvents {
+function createHeadReader(done: (outcome: ProbeOutcome) => void, plan: ProbePlan): ConnEvents {
   let held: Buffer = EMPTY;
   let readBytes = 0;
 
@@ -89,7 +90,7 @@ function createHeadReader(done: (outcome: ProbeOutcome) => void): ConnEvents {
       parsed = parseResponseHead(held, "GET");
     }
 
-    if (parsed.kind === "head") done(judgeProbeStatus(parsed.head.status));
+    if (parsed.kind === "head") done(judgeProbeStatus(parsed.head.status, plan.isHostStated));
     else if (parsed.kind === "bad") done("failed");
     else if (readBytes > SITE_PROBE_READ_BYTES_MAX) done("unknown");
   };
