@@ -3,7 +3,15 @@
  * A fragment is added to the page's file so far, which begins as that of examples/shop.
  */
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -12,7 +20,7 @@ import { bundleId } from "@skein/common/ids";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { parseDocument } from "yaml";
-import { findFiles } from "../../scripts/test/find-files.ts";
+
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
 import { computeDigest } from "../support/image.ts";
@@ -20,9 +28,10 @@ import { addKeys, type Block, listBlocks } from "../support/manual-blocks.ts";
 
 const SKEIN = resolve("packages/cli/bin/skein");
 
-const PAGES = findFiles("README.md", "docs/**/*.md", "examples/**/*.md").filter((path) =>
-  readFileSync(path, "utf8").includes("```yaml"),
-);
+const PAGES = ["docs", "examples"]
+  .flatMap((top) => readdirSync(top, { recursive: true }).map((path) => `${top}/${path}`))
+  .concat("README.md")
+  .filter((path) => path.endsWith(".md") && readFileSync(path, "utf8").includes("```yaml"));
 
 const IMAGES = [
   ...["web", "migrate", "api", "worker", "report"].map((name) => `shop-${name}:latest`),

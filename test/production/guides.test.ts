@@ -7,12 +7,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
+import { pause } from "../support/wait.ts";
 import { importImages } from "./guides/images.ts";
 import { Laptop } from "./guides/laptop.ts";
 import { FIRST_PAGE, SHOP_PAGES, STANDBY_PAGE } from "./guides/shop-pages.ts";
 import { DEADLINE_MS, poll, useSite } from "./site.ts";
 
 const CERTIFICATE_SECONDS = 90 * 86_400;
+/** A restore warns of a migration that ended up to 5 s before its snapshot. A reader is slower. */
+const AFTER_MIGRATION_MS = 6000;
 
 const read = (path: string) => readFileSync(join(findPackageRoot(), "docs", path), "utf8");
 
@@ -48,6 +51,7 @@ describe("the guides, with the shop on one server", function () {
   for (const path of SHOP_PAGES) {
     it(path, async () => {
       await startAgain();
+      if (path.endsWith("restore.md")) await pause(AFTER_MIGRATION_MS);
       await follow(read(path));
     });
   }
