@@ -111,7 +111,7 @@ describe("the manual's YAML blocks", function () {
     expect(stderr).not.to.match(/ignored|not set|no effect|unknown/i);
   }
 
-  async function check({ text, file }: Block): Promise<void> {
+  async function check(page: string, { text, file }: Block): Promise<void> {
     const document = parseDocument(text);
     expect(document.errors).to.deep.equal([]);
 
@@ -121,17 +121,21 @@ describe("the manual's YAML blocks", function () {
       return void expect(parseExperiment(text)).to.include({ ok: true });
     if (file?.startsWith("examples/")) return plan(resolve(file));
 
-    const compose = join(shop, "compose.yml");
-    if (file === undefined) writeFileSync(compose, addKeys(readFileSync(compose, "utf8"), text));
-    else writeFileSync(join(shop, file), text);
-    return plan(...new Set(["compose.yml", file ?? "compose.yml"]));
+    if (file === undefined) {
+      const compose = join(shop, "compose.yml");
+      writeFileSync(compose, addKeys(readFileSync(compose, "utf8"), text));
+      return plan(compose);
+    }
+
+    writeFileSync(join(shop, file), text);
+    return page.includes(`-c compose.yml -c ${file}`) ? plan("compose.yml", file) : plan(file);
   }
 
   for (const path of PAGES) {
     it(path, async () => {
-      const blocks = listBlocks(readFileSync(path, "utf8"));
-      for (const block of blocks.filter(({ language }) => language === "yaml")) {
-        await check(block).catch((error: Error) => {
+      const page = readFileSync(path, "utf8");
+      for (const block of listBlocks(page).filter(({ language }) => language === "yaml")) {
+        await check(page, block).catch((error: Error) => {
           throw new Error(`${path}:${block.line}: ${error.message}`);
         });
       }
