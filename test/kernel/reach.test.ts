@@ -18,11 +18,13 @@ import { formatReachTable, type Plane } from "./reach-table.ts";
 import { needRootless } from "./rootless.ts";
 
 const readPage = (name: string): string =>
-  readFileSync(new URL(`../../docs/operations/${name}.md`, import.meta.url), "utf8");
+  readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), "utf8");
 
 /** The ports that the manual lists for a node. The first is the manager, with all networks. */
 function listDocumentedPorts(plane: Plane, isFirst: boolean): readonly string[] {
-  const rows = [...readPage("requirements").matchAll(/^\| (\d+\/(?:tcp|udp)[^|]*)\|([^|]*)\|/gm)];
+  const rows = [
+    ...readPage("operations/requirements").matchAll(/^\| (\d+\/(?:tcp|udp)[^|]*)\|([^|]*)\|/gm),
+  ];
   return rows
     .filter(([, ports = ""]) => !ports.includes("if you enable it"))
     .filter(([, , nodes = ""]) => isFirst || !/Managers|encrypted/.test(nodes))
@@ -35,7 +37,7 @@ function listDocumentedPorts(plane: Plane, isFirst: boolean): readonly string[] 
 
 describe("the security page", () => {
   it("shows the table of who can reach whom", () => {
-    expect(readPage("security")).to.include(formatReachTable());
+    expect(readPage("reference/security")).to.include(formatReachTable());
   });
 });
 
