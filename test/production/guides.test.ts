@@ -10,7 +10,7 @@ import { expect } from "chai";
 import { pause } from "../support/wait.ts";
 import { importImages } from "./guides/images.ts";
 import { Laptop } from "./guides/laptop.ts";
-import { FIRST_PAGE, SHOP_PAGES, STANDBY_PAGE } from "./guides/shop-pages.ts";
+import { FIRST_PAGE, RESTORE_PAGE, SHOP_PAGES, STANDBY_PAGE } from "./guides/shop-pages.ts";
 import { DEADLINE_MS, poll, useSite } from "./site.ts";
 
 const CERTIFICATE_SECONDS = 90 * 86_400;
@@ -51,10 +51,16 @@ describe("the guides, with the shop on one server", function () {
   for (const path of SHOP_PAGES) {
     it(path, async () => {
       await startAgain();
-      if (path.endsWith("restore.md")) await pause(AFTER_MIGRATION_MS);
       await follow(read(path));
     });
   }
+
+  it(RESTORE_PAGE, async () => {
+    await startAgain();
+    await pause(AFTER_MIGRATION_MS);
+    await follow(read(RESTORE_PAGE));
+    await poll("the copy is deleted", () => site.laptop("skein volume rm old_data"));
+  });
 
   it(STANDBY_PAGE, async () => {
     await startAgain();

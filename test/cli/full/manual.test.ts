@@ -2,7 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { skip } from "@skein/common/system/skip.testing";
-import { FIRST_PAGE, SHOP_PAGES, STANDBY_PAGE } from "../../production/guides/shop-pages.ts";
+import {
+  FIRST_PAGE,
+  RESTORE_PAGE,
+  SHOP_PAGES,
+  STANDBY_PAGE,
+} from "../../production/guides/shop-pages.ts";
 import { selectRows } from "../../support/tier.ts";
 import { ManualShell } from "../support/manual-shell.ts";
 
@@ -15,7 +20,7 @@ const BACKUP = ["docs/reference/backups.md"];
 /** See cdn-guide.test.ts, test/hosts/three-machines.test.ts and test/production/guides.test.ts. */
 const SEPARATE = [
   ...["guides/cdn.md", "guides/local-cluster.md"],
-  ...[FIRST_PAGE, ...SHOP_PAGES, STANDBY_PAGE],
+  ...[FIRST_PAGE, ...SHOP_PAGES, RESTORE_PAGE, STANDBY_PAGE],
 ].map((path) => `docs/${path}`);
 
 const SHARED = ["docs/guides", "docs/operations", "docs/reference"]

@@ -22,8 +22,10 @@ export const SHOP_PAGES: readonly string[] = [
   "guides/database.md",
   "operations/logs.md",
   "operations/backup.md",
-  "operations/restore.md",
 ];
+
+/** It ends with a step that waits, and so is only in its text. */
+export const RESTORE_PAGE = "operations/restore.md";
 
 /** It needs a second server, which it then loses, so it runs last. */
 export const STANDBY_PAGE = "guides/standby.md";
