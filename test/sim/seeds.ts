@@ -15,7 +15,7 @@ export function listSeeds({ count, variable, regressions = [] }: Wanted): readon
   const alone = process.env["SKEIN_SEED"];
   if (alone !== undefined) return [Number(alone)];
   const length = Number(process.env[variable] ?? count);
-  return [...Array.from({ length }, (_, at) => at + 1), ...regressions];
+  return [...new Set([...Array.from({ length }, (_, at) => at + 1), ...regressions])];
 }
 
 /** The runs to repeat as a check of determinism: the first `few`, or all in the long tier. */

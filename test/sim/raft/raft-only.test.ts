@@ -9,7 +9,7 @@ import { describeCounts, OPERATIONS_MIN, sumCounts, VIRTUAL_MS_MIN, zeros } from
 import { listSeeds, runTwice } from "../seeds.ts";
 import { runRaftSeed } from "./run-raft-seed.ts";
 
-const SEEDS = listSeeds({ count: 3, variable: "SKEIN_RAFT_SEEDS" });
+const SEEDS = listSeeds({ count: 3, variable: "SKEIN_RAFT_SEEDS", regressions: [176] });
 
 /** With this many seeds, every kind of fault occurs at least once. */
 const SEEDS_FOR_COUNTS = 24;

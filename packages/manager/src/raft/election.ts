@@ -124,6 +124,7 @@ export function receivePreVote(
     message: { kind: "pre-vote-response", term, granted },
     timing: "now",
   });
+  if (!granted) retryVoteRequest(state, from);
   if (granted && yieldsTo(state, from, message)) {
     becomeFollower(state, state.term, undefined);
     retrySoonIfLeaderGone(state, heartbeatMs);
@@ -156,6 +157,24 @@ export function receivePreVoteResponse(
   // A rejection of an earlier attempt may arrive late. It must not undo a grant.
   else if (!message.granted && !role.votes.has(from)) role.votes.set(from, false);
   tallyPreVotes(state);
+}
+
+/**
+ * Called when a voter's link is new, or when the voter has stopped waiting and campaigns itself.
+ * A vote that is missing then was lost and not slow, so the candidate need not wait out its slack.
+ */
+export function retryVoteRequest(state: RaftState, voter: RaftId): void {
+  const { role, slack, limits } = state;
+  if (role.kind !== "candidate" || slack.electionMs === 0 || limits.retriesVotes !== true) return;
+
+  // The first requests leave when the candidate's own vote is durable.
+  const isAwaited = role.votes.has(state.id) && !role.votes.has(voter);
+  if (!isAwaited || !listVoters(effectiveConfig(state)).includes(voter)) return;
+
+  sendMessage(state, voter, {
+    message: { kind: "vote", term: state.term, ...lastLog(state), force: false },
+    timing: "after-durable",
+  });
 }
 
 /** Whether to process a vote request from a later term, or ignore it under the lease (E5). */

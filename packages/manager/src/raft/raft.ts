@@ -28,6 +28,7 @@ import {
   receiveTimeoutNow,
   receiveVote,
   receiveVoteResponse,
+  retryVoteRequest,
   sendVoteResponse,
   shouldHandleVote,
   startElectionClock,
@@ -231,6 +232,7 @@ function peerGone(state: RaftState, peer: RaftId): void {
 }
 
 function peerLinked(state: RaftState, peer: RaftId): void {
+  retryVoteRequest(state, peer);
   withPeer(state, peer, (progress) => {
     if (progress.state !== "snapshot") becomeProbe(progress, progress.match);
   });

@@ -65,6 +65,47 @@ describe("election slack (T1)", () => {
   });
 });
 
+describe("a lost vote", () => {
+  const LINKED = { kind: "peer-linked", peer: raftId("n2") } as const;
+
+  /** Its log is longer than an empty one, and its last elections got no response. */
+  function waitingCandidate(): TestMember {
+    const member = new TestMember({ term: 1, log: [1] });
+    for (let round = 0; round < 6; round += 1) campaign(member);
+    expect(waitMs(member)).to.be.at.least(10_000);
+    member.take();
+    return member;
+  }
+
+  it("is requested again when the voter campaigns with a shorter log", () => {
+    const member = waitingCandidate();
+    const { term } = member.status;
+    member.receive("n2", ballot("pre-vote", term + 1, [0, 0]));
+    expect(member.takeKind("vote")).to.deep.equal([ballot("vote", term, [1, 1])]);
+
+    member.receive("n2", grant("vote", term));
+    expect(member.status).to.include({ role: "leader", term });
+  });
+
+  it("is requested again on a new link, from that voter alone", () => {
+    const member = waitingCandidate();
+    member.step(LINKED);
+    expect(member.take().map(({ to, message }) => [to, message])).to.deep.equal([
+      ["n2", ballot("vote", member.status.term, [1, 1])],
+    ]);
+  });
+
+  it("is not requested from a voter that has responded, or that may win itself", () => {
+    const member = waitingCandidate();
+    const { term } = member.status;
+    member.receive("n3", ballot("pre-vote", term + 1, [1, 1]));
+    member.receive("n2", grant("vote", term, false));
+    member.step(LINKED);
+    member.step({ kind: "peer-linked", peer: raftId("stranger") });
+    expect(member.takeKind("vote")).to.deep.equal([]);
+  });
+});
+
 describe("contact slack (T2)", () => {
   it("grows while the leader is late, and ends when it is on time again", () => {
     const member = follower();
