@@ -173,6 +173,11 @@ describe("one server", function () {
     const { cause = "", end } = late.lackAddress(hosts, server, false);
     await late.runAtNextBoot(server, cause);
     await server.reboot();
+    // For a moment, the manager still reports the node as it was before the reboot.
+    await until(DEADLINE_MS, "the node registers", async () => {
+      const { nodes } = await server.readStatus();
+      return nodes[0]?.address === late.getPublicAddress(server);
+    });
     await waitForHealth();
     expect(await readAddress()).to.equal(late.getPublicAddress(server));
     await server.sh(end);
