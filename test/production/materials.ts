@@ -54,7 +54,10 @@ export function writePostgresFiles(root: string): void {
   }
   fs.cpSync(BUSYBOX, join(root, "bin/busybox"), { dereference: true });
   for (const tool of TOOLS) fs.symlinkSync("busybox", join(root, "bin", tool));
-  for (const path of ["tmp", "usr/share/zoneinfo"]) fs.mkdirSync(join(root, path));
+  // A Node.js that is installed in /tmp has its libraries there, so the directory may exist.
+  for (const path of ["tmp", "usr/share/zoneinfo"]) {
+    fs.mkdirSync(join(root, path), { recursive: true });
+  }
   fs.chmodSync(join(root, "tmp"), 0o1777);
   writeFiles(root, {
     start: START,
