@@ -2,6 +2,7 @@
 import os
 import signal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import psycopg2
 
