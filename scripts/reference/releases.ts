@@ -144,6 +144,7 @@ export const RELEASES: readonly Release[] = [
       "a rename that keeps its port during a migration",
     ],
   },
+  { version: "0.17.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

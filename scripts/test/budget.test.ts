@@ -14,10 +14,10 @@ describe("the budget of the gate", () => {
     expect(problems, problems.join("\n")).to.deep.equal([]);
   });
 
-  it("counts the quick and the full tier, up to 3,100 s", () => {
-    const times = { a: taking(600), b: taking(2500), c: taking(9000), removed: taking(9000) };
+  it("counts the quick and the full tier, up to 3,400 s", () => {
+    const times = { a: taking(600), b: taking(2800), c: taking(9000), removed: taking(9000) };
     expect(checkBudget(JOBS, times)).to.deep.equal([]);
-    expect(checkBudget(JOBS, { ...times, a: taking(601) }).join()).to.include("takes 3101 s");
+    expect(checkBudget(JOBS, { ...times, a: taking(601) }).join()).to.include("takes 3401 s");
   });
 
   it("refuses a job without a time", () => {

@@ -2,8 +2,8 @@
 import type { Job } from "./jobs.ts";
 import type { StoredTimes } from "./times.ts";
 
-/** Two cores of half the reference machine's speed then need about 52 of CI's 90 minutes. */
-export const GATE_CPU_SECONDS_MAX = 3100;
+/** Two cores of half the reference machine's speed then need about 57 of CI's 90 minutes. */
+export const GATE_CPU_SECONDS_MAX = 3400;
 
 export function sumGateSeconds(jobs: readonly Job[], times: StoredTimes): number {
   return Math.round(

@@ -48,6 +48,11 @@ export const RELEASE_0_15: Release = {
   commandVersion: 16,
   carriesPackets: true,
 };
+export const RELEASE_0_16: Release = {
+  commit: "11a631e87173e3497ed4243428cede88b2d7ff16",
+  commandVersion: 17,
+  carriesPackets: true,
+};
 /** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
@@ -56,6 +61,7 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_9,
   RELEASE_0_14,
   RELEASE_0_15,
+  RELEASE_0_16,
 ];
 
 export interface BuiltRelease {

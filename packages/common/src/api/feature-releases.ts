@@ -11,6 +11,7 @@ const RELEASES: readonly (readonly [commandVersion: number, release: string])[] 
   [11, "0.9.0"],
   [15, "0.14.6"],
   [16, "0.15.0"],
+  [17, "0.16.0"],
 ];
 
 /** For messages: "Skein 0.9.0 or later". */
