@@ -6,10 +6,16 @@
 
 import { existsSync } from "node:fs";
 import { basename, dirname, relative, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { ComposeVariables } from "@skein/common/compose/interpolate";
 import { finishComposeMerge, mergeComposeFiles } from "@skein/common/compose/merge";
-import { filterByProfiles, listProfiles } from "@skein/common/compose/profiles";
+import {
+  filterByProfiles,
+  listProfiles,
+  listServiceProfiles,
+} from "@skein/common/compose/profiles";
 import type { StackService } from "@skein/common/compose/service";
+import type { SourceRecord } from "@skein/common/compose/source-record";
 import { readComposeStack } from "@skein/common/compose/stack";
 import {
   type ComposeDiagnostic,
@@ -20,6 +26,7 @@ import {
 } from "@skein/common/compose/tree";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readStackBuilds, withBuiltImages } from "./builds.ts";
+import { listSubstitutedInputs, type StackInput, withIndirectInputs } from "./inputs.ts";
 import { ComposeLoader } from "./loader.ts";
 import { toPathKey } from "./project-paths/uses.ts";
 import type { StackEnvironment, StackFileContent } from "./resolve.ts";
@@ -34,7 +41,17 @@ const OVERRIDES = [
   ...["docker-compose.override.yml", "docker-compose.override.yaml"],
 ];
 
+const PROJECT_NAME = "COMPOSE_PROJECT_NAME";
+const COMPOSE_VARIABLES = [
+  PROJECT_NAME,
+  "COMPOSE_FILE",
+  "COMPOSE_PATH_SEPARATOR",
+  "COMPOSE_PROFILES",
+];
+
 export interface StackLoadOptions {
+  /** The name that the command was given. */
+  readonly name?: string | undefined;
   /**
    * Later files override earlier ones, and "-" is standard input. If the list is empty, the files
    * come from COMPOSE_FILE or from the default names.
@@ -48,8 +65,22 @@ export interface StackLoadOptions {
 }
 
 export interface LoadedStack {
-  /** The file's own `name`, or that of its directory. */
   readonly name: string;
+  /** The first of these that gives a name, as in Docker Compose. */
+  readonly nameSource: "argument" | "variable" | "file" | "directory";
+  /** The file's `name`. */
+  readonly ownName: string | undefined;
+  readonly directoryName: string;
+  /** Defining COMPOSE_PROJECT_NAME as `name` has changed a volume or a mount. */
+  readonly renamesVolumes: boolean;
+  readonly files: SourceRecord["files"];
+  /** The second file is an override that was found by its default name. */
+  readonly hasUnnamedOverride: boolean;
+  /** The profiles of each service that is left out. */
+  readonly inactive: ReadonlyMap<string, readonly string[]>;
+  readonly inputs: readonly StackInput[];
+  /** The COMPOSE_ variables that are set, but that neither Skein nor a file reads. */
+  readonly unusedVariables: readonly string[];
   /** The Compose files, for messages. Undefined for standard input. */
   readonly fileNames?: string | undefined;
   readonly tree: YamlTree;
@@ -87,44 +118,121 @@ function withoutCommand({ key, image, container }: StackService): readonly Compo
 
 /** Loads the files without checking that a cluster could run them. */
 export function loadComposeTree(options: StackLoadOptions): Result<LoadedStack, StackLoadErrors> {
-  const loader = new ComposeLoader();
-  const { files, variables } = findProject(options, loader);
-  const [first] = files;
-  if (first === undefined)
+  const first = mergeProject(options, new ComposeLoader());
+  if (first.paths.length === 0)
     return fail([`no ${DEFAULT_COMPOSE_FILES[0]} in this directory\nSpecify a file with -c FILE.`]);
-  const directory = getDirectory(first);
-  let tree: YamlTree = {};
-  for (const file of files) {
-    const path = file === "-" ? "-" : resolve(file);
-    tree = mergeComposeFiles(tree, loader.file({ path, directory, variables, depth: 0 }));
-  }
+  const naming = chooseName(options, first);
+
+  // The files may use their own name, which is known only now.
+  const isStale = first.variables.get(PROJECT_NAME) !== naming.name;
+  const environment = new Map([...options.environment, [PROJECT_NAME, naming.name]]);
+  const project =
+    isStale && first.loader.mentions(PROJECT_NAME)
+      ? mergeProject({ ...options, environment }, new ComposeLoader(first.loader))
+      : first;
+  const { loader, tree, paths, directory } = project;
+  const variables = new Map([...project.variables, [PROJECT_NAME, naming.name]]);
   if (loader.errors.length > 0) return fail(loader.errors);
+
   const profiles = options.profiles ?? variables.get("COMPOSE_PROFILES")?.split(",") ?? [];
-  const merged = finishComposeMerge(tree);
   const active = filterByProfiles(
-    merged,
+    tree,
     profiles.map((name) => name.trim()),
   );
-  const offered = listProfiles(merged).join(", ");
+  const offered = listProfiles(tree).join(", ");
   if (offered !== "" && Object.keys(mapAt(active, "services")).length === 0)
     return fail([`every service has a profile; enable one with --profile: ${offered}`]);
   const resolved = resolveStack(active, { variables, directory });
   if (!resolved.ok) return fail(resolved.error.map((found) => loader.formatFinding(found)));
-  const own = isMap(tree) ? scalarText(tree["name"]) : undefined;
+
+  const inputs = [...listSubstitutedInputs(active, loader.substitutions), ...resolved.value.inputs];
+  const uses = loader.substitutions.flatMap((substitution) => substitution.uses);
   return ok({
-    name: own ?? basename(directory),
-    fileNames: files.includes("-") ? undefined : files.map((file) => basename(file)).join(", "),
+    ...naming,
     ...resolved.value,
+    renamesVolumes: first.loader.errors.length === 0 && !haveSameVolumes(first.tree, tree),
+    fileNames: paths.includes("-") ? undefined : paths.map((path) => basename(path)).join(", "),
+    files: project.files,
+    hasUnnamedOverride:
+      options.files.length === 0 && !variables.get("COMPOSE_FILE") && paths.length > 1,
+    inactive: listInactiveServices(tree, active),
+    inputs: withIndirectInputs(inputs, loader.variableSources),
     around: { variables, directory },
-    pathKeys: new Map(
-      [...loader.relativeSources].map(([source, isInHome]) => {
-        const base = isInHome ? (process.env["HOME"] ?? "/") : directory;
-        return [source, toPathKey(`${isInHome ? "~" : "."}/${relative(base, source)}`)];
-      }),
+    pathKeys: getPathKeys(loader, directory),
+    unset: [...new Set(uses.flatMap(({ name, value }) => (value === undefined ? name : [])))],
+    unusedVariables: [...variables.keys()].filter(
+      (name) =>
+        name.startsWith("COMPOSE_") && !COMPOSE_VARIABLES.includes(name) && !loader.mentions(name),
     ),
-    unset: [...loader.unset],
     formatFinding: (finding) => loader.formatFinding(finding),
   });
+}
+
+interface MergedProject {
+  readonly loader: ComposeLoader;
+  readonly paths: readonly string[];
+  readonly files: LoadedStack["files"];
+  readonly variables: ComposeVariables;
+  readonly directory: string;
+  readonly tree: YamlTree;
+}
+
+function mergeProject(options: StackLoadOptions, loader: ComposeLoader): MergedProject {
+  const { files: paths, variables } = findProject(options, loader);
+  const directory = getDirectory(paths[0] ?? "-");
+  let tree: YamlTree = {};
+  const files = paths.map((file) => {
+    const path = file === "-" ? "-" : resolve(file);
+    const earlier = mapAt(tree, "services");
+    const own = loader.file({ path, directory, variables, depth: 0 });
+    tree = mergeComposeFiles(tree, own);
+    const services = Object.keys(mapAt(finishComposeMerge(own), "services")).filter(
+      (key) => !Object.hasOwn(earlier, key),
+    );
+    return { path: path === "-" ? path : relative(directory, path), services };
+  });
+  return { loader, paths, files, variables, directory, tree: finishComposeMerge(tree) };
+}
+
+function chooseName(
+  { name: argument }: StackLoadOptions,
+  { variables, tree, directory }: MergedProject,
+): Pick<LoadedStack, "name" | "nameSource" | "ownName" | "directoryName"> {
+  const variable = variables.get(PROJECT_NAME);
+  const ownName = (isMap(tree) && scalarText(tree["name"])) || undefined;
+  const names = { ownName, directoryName: basename(directory) };
+  if (argument !== undefined) return { ...names, name: argument, nameSource: "argument" };
+  if (variable) return { ...names, name: variable, nameSource: "variable" };
+  if (ownName !== undefined) return { ...names, name: ownName, nameSource: "file" };
+  return { ...names, name: names.directoryName, nameSource: "directory" };
+}
+
+function haveSameVolumes(a: YamlTree, b: YamlTree): boolean {
+  const describe = (tree: YamlTree): readonly unknown[] => [
+    mapAt(tree, "volumes"),
+    ...Object.values(mapAt(tree, "services")).map(
+      (service) => isMap(service) && service["volumes"],
+    ),
+  ];
+  return isDeepStrictEqual(describe(a), describe(b));
+}
+
+function listInactiveServices(all: YamlTree, active: YamlTree): LoadedStack["inactive"] {
+  const enabled = mapAt(active, "services");
+  return new Map(
+    Object.entries(mapAt(all, "services"))
+      .filter(([key]) => !Object.hasOwn(enabled, key))
+      .map(([key, service]) => [key, listServiceProfiles(service)]),
+  );
+}
+
+function getPathKeys(loader: ComposeLoader, directory: string): LoadedStack["pathKeys"] {
+  return new Map(
+    [...loader.relativeSources].map(([source, isInHome]) => {
+      const base = isInHome ? (process.env["HOME"] ?? "/") : directory;
+      return [source, toPathKey(`${isInHome ? "~" : "."}/${relative(base, source)}`)];
+    }),
+  );
 }
 
 /**

@@ -4,7 +4,13 @@
 import { dirname, resolve } from "node:path";
 import { parseEnvFile } from "@skein/common/compose/env-file";
 import { type ComposeFileSource, resolveExtends } from "@skein/common/compose/extends";
-import { type ComposeVariables, interpolateTree } from "@skein/common/compose/interpolate";
+import {
+  type ComposeVariables,
+  interpolateText,
+  interpolateTree,
+  type Substitution,
+  type VariableUse,
+} from "@skein/common/compose/interpolate";
 import { mergeComposeFiles } from "@skein/common/compose/merge";
 import type { ComposeDiagnostic, YamlTree } from "@skein/common/compose/tree";
 import { isList, isMap, scalarText } from "@skein/common/compose/tree";
@@ -32,11 +38,27 @@ interface EnvSource {
 
 export class ComposeLoader {
   readonly errors: string[] = [];
-  readonly unset = new Set<string>();
+  readonly substitutions: Substitution[] = [];
+  /** By variable of a `.env`: the variables that its value was made of. */
+  readonly variableSources = new Map<string, readonly VariableUse[]>();
   /** The sources of relative bind mounts. True if only `~` leads to one. */
   readonly relativeSources = new Map<string, boolean>();
   /** In the order in which they were read. */
   readonly #lines = new Map<string, YamlLineIndex>();
+  readonly #texts: Map<string, ReturnType<typeof readTextFile>>;
+
+  /** With `earlier`, it reads no file again. A pipe can be read only once. */
+  constructor(earlier?: ComposeLoader) {
+    this.#texts = new Map(earlier && earlier.#texts);
+  }
+
+  /** True if a Compose file that was read has this text. */
+  mentions(word: string): boolean {
+    return [...this.#lines.keys()].some((path) => {
+      const text = this.#readText(path);
+      return text.ok && text.value.includes(word);
+    });
+  }
 
   /** The caller's environment wins over files, later files over earlier ones. */
   variables({ envFiles, environment }: EnvSource, directory: string): ComposeVariables {
@@ -44,18 +66,21 @@ export class ComposeLoader {
     const values = new Map<string, string>();
     const known = { get: (name: string) => environment.get(name) ?? values.get(name) };
     for (const file of files) {
-      const text = readTextFile(resolve(file));
+      const text = this.#readText(resolve(file));
       if (!text.ok) {
         // The default `.env` is optional. A file that was named must exist.
         const isAbsent = text.code === "ENOENT" || text.code === "EISDIR";
         if (envFiles.length > 0 || !isAbsent) this.errors.push(text.error);
         continue;
       }
-      const read = parseEnvFile(text.value, known);
+      const read = parseEnvFile(text.value, known, this.variableSources);
       if (!read.ok) this.errors.push(`${file}: ${read.error}`);
       else for (const [name, value] of read.value) if (value !== undefined) values.set(name, value);
     }
-    for (const [name, value] of environment) values.set(name, value);
+    for (const [name, value] of environment) {
+      if (values.get(name) !== value) this.variableSources.delete(name);
+      values.set(name, value);
+    }
     return values;
   }
 
@@ -119,7 +144,7 @@ export class ComposeLoader {
 
   /** Several documents in one file are merged like separate files. */
   #read(at: FileContext): YamlTree {
-    const text = readTextFile(at.path);
+    const text = this.#readText(at.path);
     if (!text.ok) {
       this.errors.push(text.error);
       return {};
@@ -135,15 +160,25 @@ export class ComposeLoader {
       const filled = interpolateTree(tree, at.variables);
       if (!filled.ok) {
         this.#addErrors(at.path, filled.error);
+        // The error may end once COMPOSE_PROJECT_NAME has this name.
+        const name = interpolateText((isMap(tree) && scalarText(tree["name"])) || "", at.variables);
+        if (name.ok && name.value.value)
+          merged = mergeComposeFiles(merged, { name: name.value.value });
         continue;
       }
-      for (const name of filled.value.unset) this.unset.add(name);
+      for (const found of filled.value.substitutions) this.substitutions.push(found);
       for (const { source, isInHome } of listRelativeBinds(filled.value.value, at.directory)) {
         this.relativeSources.set(source, isInHome && this.relativeSources.get(source) !== false);
       }
       merged = mergeComposeFiles(merged, resolveComposePaths(filled.value.value, at.directory));
     }
     return merged;
+  }
+
+  #readText(path: string): ReturnType<typeof readTextFile> {
+    const text = this.#texts.get(path) ?? readTextFile(path);
+    this.#texts.set(path, text);
+    return text;
   }
 
   #addErrors(file: string, findings: readonly ComposeDiagnostic[]): void {

@@ -40,6 +40,20 @@ const specChangeSchema = v.object({
 });
 export type SpecChange = Decoded<typeof specChangeSchema>;
 
+/** What a change would do to a service that exists. */
+const serviceRiskSchema = v.object({
+  service: v.string(),
+  /**
+   * `lost-files`: its only task would end, with data in anonymous volumes. `unshared-files` and
+   * `unshared-volume`: its second replica would lack the data in anonymous or in named volumes.
+   * `no-node`: its tasks run, but no node would meet its constraints.
+   */
+  kind: v.picklist(["lost-files", "unshared-files", "unshared-volume", "no-node"]),
+  /** The paths, the volumes or the constraints. */
+  subjects: v.array(v.string()),
+});
+export type ServiceRisk = Decoded<typeof serviceRiskSchema>;
+
 export const servicePlanSchema = v.object({
   service: v.string(),
   action: v.picklist(["create", "update", "nothing"]),
@@ -53,6 +67,8 @@ export const servicePlanSchema = v.object({
   unplaced: v.number(),
   reason: v.exactOptional(v.string()),
   nodes: v.exactOptional(v.array(nodeEligibilitySchema)),
+  /** Absent if there is none. */
+  risks: v.exactOptional(v.array(serviceRiskSchema)),
 });
 export type ServiceChangePlan = Decoded<typeof servicePlanSchema>;
 
@@ -250,6 +266,8 @@ export const deployedStackSchema = v.looseObject({
     v.array(v.object({ Volume: v.string(), NodeID: v.string(), Node: v.string() })),
   ),
   Warnings: v.array(v.string()),
+  /** Absent if there is none. */
+  Risks: v.exactOptional(v.array(serviceRiskSchema)),
   /** Of each service's requested spec, or null for its removal. Earlier releases omit it. */
   SpecDigests: v.exactOptional(v.record(v.string(), v.nullable(v.string()))),
 });

@@ -9,7 +9,12 @@
  * Invariant: N1. Total, in time linear in the text and its values.
  */
 import { fail, ok, type Result } from "../result.ts";
-import { interpolateText, type VariableLookup } from "./interpolate.ts";
+import {
+  type InterpolatedText,
+  interpolateText,
+  type VariableLookup,
+  type VariableUse,
+} from "./interpolate.ts";
 
 /** By name, in the file's order; undefined: a name without a value. */
 export type EnvFileValues = ReadonlyMap<string, string | undefined>;
@@ -36,9 +41,13 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 /**
  * A value may use variables from earlier lines, but `outer` takes precedence over those. An error
- * names the line.
+ * names the line. `uses` gets the variables that each value took without a default.
  */
-export function parseEnvFile(text: string, outer: VariableLookup): Result<EnvFileValues, string> {
+export function parseEnvFile(
+  text: string,
+  outer: VariableLookup,
+  uses?: Map<string, readonly VariableUse[]>,
+): Result<EnvFileValues, string> {
   const values = new Map<string, string | undefined>();
   const known: VariableLookup = { get: (name) => outer.get(name) ?? values.get(name) };
   const reader = new Reader(text.replaceAll("\r\n", "\n"));
@@ -52,7 +61,8 @@ export function parseEnvFile(text: string, outer: VariableLookup): Result<EnvFil
     }
     const value = /[=:]$/.test(found) ? readValue(reader, known) : ok(undefined);
     if (!value.ok) return fail(`line ${line}: ${value.error}`);
-    values.set(name, value.value);
+    values.set(name, value.value?.value);
+    uses?.set(name, value.value?.uses ?? []);
   }
   return ok(values);
 }
@@ -97,25 +107,21 @@ class Reader {
   }
 }
 
-function readValue(reader: Reader, known: VariableLookup): Result<string, string> {
+function readValue(reader: Reader, known: VariableLookup): Result<InterpolatedText, string> {
   const quoted = reader.take(QUOTED);
   if (quoted === undefined) {
     const [written = ""] = reader.take(LINE) ?? [];
     const [, quote] = /^\s*(['"])/.exec(written) ?? [];
     if (quote !== undefined) return fail(`the quote ${quote} is not closed`);
-    return interpolate(written.replace(/\s#[^]*$/, "").trim(), known);
+    return interpolateText(written.replace(/\s#[^]*$/, "").trim(), known);
   }
   if (reader.take(REST) === undefined) return fail("unexpected text after the closing quote");
   const [, singleQuoted, doubleQuoted = ""] = quoted;
-  if (singleQuoted !== undefined) return ok(singleQuoted.replaceAll("\\'", "'"));
+  if (singleQuoted !== undefined)
+    return ok({ value: singleQuoted.replaceAll("\\'", "'"), uses: [] });
   const unescaped = doubleQuoted.replace(ESCAPE, (_, letter?: string, octal?: string) => {
     if (letter === undefined) return String.fromCharCode(Number.parseInt(octal ?? "", 8));
     return ESCAPES[letter] ?? letter;
   });
-  return interpolate(unescaped, known);
-}
-
-function interpolate(text: string, known: VariableLookup): Result<string, string> {
-  const done = interpolateText(text, known);
-  return done.ok ? ok(done.value.value) : done;
+  return interpolateText(unescaped, known);
 }

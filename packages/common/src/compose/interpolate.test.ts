@@ -64,9 +64,13 @@ describe("compose interpolation", () => {
     });
   }
 
-  it("names what is not set, but not within a default that is not used", () => {
-    const done = interpolateText("$A ${B:-x} ${SET:-$C} ${D:-$E}", VARIABLES);
-    expect(done.ok && done.value.unset).to.deep.equal(["A", "E"]);
+  it("names the variables without a default, but not within a default that is not used", () => {
+    const done = interpolateText("$A ${B:-x} ${SET:-$C} ${D:-$E} ${SET:?$F} ${G:+$H}", VARIABLES);
+    expect(done.ok && done.value.uses).to.deep.equal([
+      { name: "A", value: undefined },
+      { name: "E", value: undefined },
+      { name: "SET", value: "value" },
+    ]);
   });
 
   it("reports every error in a tree, and leaves keys alone", () => {

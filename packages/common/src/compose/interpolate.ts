@@ -15,10 +15,26 @@ import { type ComposeDiagnostic, isList, isMap, joinKeyPath, type YamlTree } fro
 export type ComposeVariables = ReadonlyMap<string, string>;
 export type VariableLookup = Pick<ComposeVariables, "get">;
 
-export interface InterpolationResult<T> {
-  readonly value: T;
-  /** Unset names that were used without a default. Compose treats them as empty. */
-  readonly unset: readonly string[];
+/** A variable that was used without a default. Compose treats an unset one as empty. */
+export interface VariableUse {
+  readonly name: string;
+  readonly value: string | undefined;
+}
+
+export interface InterpolatedText {
+  readonly value: string;
+  readonly uses: readonly VariableUse[];
+}
+
+/** A value of a tree that has such variables. */
+export interface Substitution extends InterpolatedText {
+  /** Its key in a map. Undefined in a list. */
+  readonly key: string | undefined;
+}
+
+export interface InterpolatedTree {
+  readonly value: YamlTree;
+  readonly substitutions: readonly Substitution[];
 }
 
 /** As deep as `${A:-${B:-…}}` may nest: a hostile file must not use up the stack. */
@@ -41,11 +57,11 @@ type Operator = (typeof OPERATORS)[number];
 export function interpolateText(
   text: string,
   variables: VariableLookup,
-): Result<InterpolationResult<string>, string> {
+): Result<InterpolatedText, string> {
   const scanner = new Scanner(text, variables);
   const value = scanner.text(0, false);
   if (scanner.error !== undefined) return fail(scanner.error);
-  return ok({ value, unset: [...scanner.unset] });
+  return ok({ value, uses: scanner.uses });
 }
 
 /** Escapes dollar signs, so that a program's `$NAME` is not expanded at deployment. */
@@ -57,14 +73,14 @@ export function escapeDollars(text: string): string {
 export function interpolateTree(
   tree: YamlTree,
   variables: ComposeVariables,
-): Result<InterpolationResult<YamlTree>, readonly ComposeDiagnostic[]> {
+): Result<InterpolatedTree, readonly ComposeDiagnostic[]> {
   const errors: ComposeDiagnostic[] = [];
-  const unset = new Set<string>();
-  const walk = (node: YamlTree, path: string): YamlTree => {
+  const substitutions: Substitution[] = [];
+  const walk = (node: YamlTree, path: string, ownKey?: string): YamlTree => {
     if (isList(node)) return node.map((item, at) => walk(item, joinKeyPath(path, at)));
     if (isMap(node)) {
       const entries = Object.entries(node).map(
-        ([key, value]) => [key, walk(value, joinKeyPath(path, key))] as const,
+        ([key, value]) => [key, walk(value, joinKeyPath(path, key), key)] as const,
       );
       return Object.fromEntries(entries);
     }
@@ -74,18 +90,18 @@ export function interpolateTree(
       errors.push({ path, reason: done.error });
       return node;
     }
-    for (const name of done.value.unset) unset.add(name);
+    if (done.value.uses.length > 0) substitutions.push({ key: ownKey, ...done.value });
     return done.value.value;
   };
   const value = walk(tree, "");
-  return errors.length > 0 ? fail(errors) : ok({ value, unset: [...unset] });
+  return errors.length > 0 ? fail(errors) : ok({ value, substitutions });
 }
 
 /** Reads the text once, from left to right. */
 class Scanner {
   readonly #text: string;
   readonly #variables: VariableLookup;
-  readonly unset = new Set<string>();
+  readonly uses: VariableUse[] = [];
   /** The first error. Anything read after it is invalid. */
   error: string | undefined;
   #at = 0;
@@ -130,38 +146,35 @@ class Scanner {
     if (name === "") return this.#reject("${ is not followed by a name");
     const operator = OPERATORS.find((candidate) => this.#text.startsWith(candidate, this.#at));
     this.#at += operator?.length ?? 0;
-    // The word after the operator is parsed even if it is unused, to find its end. The unset
+    // The word after the operator is parsed even if it is unused, to find its end. The
     // variables of an unused word are not reported.
-    const before = new Set(this.unset);
+    const usesBefore = this.uses.length;
     const word = operator === undefined ? "" : this.text(depth + 1, true);
     if (this.error !== undefined) return "";
     if (this.#text.charAt(this.#at) !== "}") return this.#reject(`\${${name} is not closed by }`);
     this.#at += 1;
     if (operator === undefined) return this.#plain(name);
-    const used = this.#apply(name, operator, word);
-    if (used !== word) this.#forgetUnsetSince(before);
-    return used;
+    return this.#apply(name, operator, word, usesBefore);
   }
 
-  #apply(name: string, operator: Operator, word: string): string {
+  #apply(name: string, operator: Operator, word: string, usesBefore: number): string {
     const value = this.#variables.get(name);
     const there = operator.startsWith(":")
       ? value !== undefined && value !== ""
       : value !== undefined;
+    const isWordUsed = operator.endsWith("+") ? there : !there;
+    if (!isWordUsed) this.uses.length = usesBefore;
+
     if (operator.endsWith("+")) return there ? word : "";
-    if (there) return value ?? "";
+    if (there) return operator.endsWith("?") ? this.#plain(name) : (value ?? "");
     if (operator.endsWith("-")) return word;
     const state = value === undefined ? "is not set" : "is empty";
     return this.#fail(`required variable ${name} ${state}${word === "" ? "" : `: ${word}`}`);
   }
 
-  #forgetUnsetSince(before: ReadonlySet<string>): void {
-    for (const name of this.unset) if (!before.has(name)) this.unset.delete(name);
-  }
-
   #plain(name: string): string {
     const value = this.#variables.get(name);
-    if (value === undefined) this.unset.add(name);
+    this.uses.push({ name, value });
     return value ?? "";
   }
 

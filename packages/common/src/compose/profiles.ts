@@ -21,9 +21,10 @@ export function filterByProfiles(tree: YamlTree, active: readonly string[]): Yam
 
 /** The profiles that the services name, sorted. */
 export function listProfiles(tree: YamlTree): readonly string[] {
-  const names = Object.values(mapAt(tree, "services")).flatMap((service) => {
-    const profiles = isMap(service) ? service["profiles"] : undefined;
-    return isList(profiles) ? profiles.flatMap((profile) => scalarText(profile) ?? []) : [];
-  });
-  return [...new Set(names)].sort();
+  return [...new Set(Object.values(mapAt(tree, "services")).flatMap(listServiceProfiles))].sort();
+}
+
+export function listServiceProfiles(service: YamlTree | undefined): readonly string[] {
+  const profiles = isMap(service) ? service["profiles"] : undefined;
+  return isList(profiles) ? profiles.flatMap((profile) => scalarText(profile) ?? []) : [];
 }

@@ -83,7 +83,7 @@ function listAbandonedData(
   );
 }
 
-function mayEndTasks(before: ServiceSpec, after: ServiceSpec): boolean {
+export function mayEndTasks(before: ServiceSpec, after: ServiceSpec): boolean {
   const isSame = isDeepEqual([before.task, before.ports], [after.task, after.ports]);
   return !isSame || countReplicas(after) < countReplicas(before);
 }

@@ -39,6 +39,7 @@ export interface RunFlags extends ServiceCommandFlags, LaunchFlags {
   readonly build?: string;
   readonly buildArg?: readonly string[];
   readonly update?: boolean;
+  readonly accept?: readonly string[];
   readonly watchIgnore?: readonly string[];
   readonly replicas?: number;
   readonly entrypoint?: unknown;

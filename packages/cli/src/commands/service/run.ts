@@ -12,8 +12,9 @@ import { toImageName } from "../../stack/builds.ts";
 import { BUILD_ARG_OPTION, parseBuildArgs } from "../image/build.ts";
 import { buildImage } from "../image/build-image.ts";
 import { deriveNameFromDirectory, pushBundle } from "../image/push-bundle.ts";
+import { ACCEPT_OPTION, checkLosses } from "../shared/accept-losses.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { confirm } from "../shared/confirm.ts";
+import { confirm, isInteractive } from "../shared/confirm.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import {
   callRoute,
@@ -76,6 +77,7 @@ export function addRunCommand(program: SkeinCommand): void {
     )
     .option("--name <name>", "Service name")
     .option("--update", "Update the service if it already exists")
+    .option(...ACCEPT_OPTION)
     .option("--watch", "Redeploy whenever a file changes, and follow the logs")
     .option(
       "--watch-ignore <pattern>",
@@ -225,11 +227,6 @@ function findPortOwner({ message }: ApiCallError, { name }: RunFlags): string | 
   return name === undefined ? /already in use by service '(.+?)'/.exec(message)?.[1] : undefined;
 }
 
-/** Prompts only on a terminal. A script gets the error. */
-function isInteractive({ json }: RunFlags): boolean {
-  return process.stdin.isTTY === true && process.stderr.isTTY === true && json !== true;
-}
-
 /** Shows the changes and applies them if the user agrees. Returns undefined if not. */
 async function updateExisting(
   api: ApiClient,
@@ -242,7 +239,8 @@ async function updateExisting(
   await carryPortOver(api, current, spec, flags);
   const edit = (found: ApiService): SpecJson => buildRedeploySpec(found, spec, flags);
   const query = { service: name };
-  const plan = await callRoute(api, "POST /skein/v1/plan", what, { query, body: edit(current) });
+  const after = edit(current);
+  const plan = await callRoute(api, "POST /skein/v1/plan", what, { query, body: after });
   const changes = plan.changes.filter((change) => !change.path.endsWith("ForceUpdate"));
   const tasks = plan.replaced;
   const from = flags.project?.directory ?? flags.build ?? flags.bundle ?? flags.workdir ?? ".";
@@ -255,6 +253,7 @@ async function updateExisting(
     if (warning) printNotice(warning);
   const shouldAsk = !flags.update && isInteractive(flags) && (!flags.watch || otherSource);
   if (shouldAsk && !(await confirm("Roll it out?", !otherSource))) return undefined;
+  await checkLosses({ rerun: { before: current.Spec, after }, risks: plan.risks }, flags, what);
 
   const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
   warnings.forEach(printNotice);

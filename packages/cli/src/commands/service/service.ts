@@ -2,14 +2,24 @@
 import { nextForceUpdate } from "@skein/common/api/force-update";
 import { formatGoJson } from "@skein/common/api/go-json";
 import type { ApiService } from "@skein/common/api/objects";
+import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { isContainerImage } from "@skein/common/image/reference";
 import { type ApiClient } from "../../api/client.ts";
+import { tryCallRoute } from "../../api/typed-call.ts";
 import { type BundlePushOptions, pushBundle } from "../image/push-bundle.ts";
 import { addResolveImageFlags, prepareServiceImage } from "../image/resolve-image.ts";
+import { ACCEPT_OPTION, type AcceptFlags, checkLosses } from "../shared/accept-losses.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
-import { callApi, callRoute, connectApi, getServiceName, updateSpec } from "../shared/requests.ts";
+import {
+  callApi,
+  callRoute,
+  connectApi,
+  getServiceName,
+  toCommandError,
+  updateSpec,
+} from "../shared/requests.ts";
 import { CommandError, print, printJson, printJsonText, printNotice } from "../shared/target.ts";
 import { sendRollback } from "../shared/undo-rollback.ts";
 import { printSpecChanges } from "./changes.ts";
@@ -65,6 +75,7 @@ function addShortVerbs(parent: SkeinCommand): void {
   const self = getCommandPath(parent);
   parent
     .subcommand("scale <service=replicas...>", "Set the number of replicas of services")
+    .option(...ACCEPT_OPTION)
     .option(...DETACH_OPTION)
     .option(...TIMEOUT_OPTION)
     .examples(`${self} scale web=5`, `${self} scale web=2 api=4`)
@@ -255,22 +266,52 @@ async function history(name: string, flags: ServiceCommandFlags): Promise<void> 
   }
 }
 
-async function scale(pairs: readonly string[], flags: ServiceCommandFlags): Promise<void> {
+async function scale(
+  pairs: readonly string[],
+  flags: ServiceCommandFlags & AcceptFlags,
+): Promise<void> {
   const wanted = pairs.map((pair) => {
     const match = /^(.+)=(\d{1,9})$/.exec(pair);
     if (match !== null) return { name: match[1] ?? "", replicas: Number(match[2]) };
     throw new CommandError(`Cannot scale ${pair}: expected <service>=<replicas>, such as web=5`);
   });
+  const all = `scale service ${wanted.map(({ name }) => name).join(", ")}`;
+  const api = await connectApi(flags, all);
+  const risks: ServiceRisk[] = [];
+  for (const { name, replicas } of wanted)
+    risks.push(...(await fetchScaleRisks(api, name, replicas)));
+  await checkLosses({ risks }, flags, all);
+
   const written: WrittenService[] = [];
   for (const { name, replicas } of wanted) {
     const what = `scale service ${name}`;
-    const api = await connectApi(flags, what);
     const edit = (service: ApiService) => applyUpdateFlags(service, { ...flags, replicas });
     const { warnings, ...service } = await updateSpec({ api, kind: "services", name, what, edit });
     warnings.forEach(printNotice);
     written.push(service);
   }
   await finishServiceCommand(flags, written);
+}
+
+async function fetchScaleRisks(
+  api: ApiClient,
+  name: string,
+  replicas: number,
+): Promise<readonly ServiceRisk[]> {
+  const what = `scale service ${name}`;
+  const found = await callRoute(api, "GET /services/{id}", what, { id: name, isExact: true });
+  // The plan places every new task, and the risks are the same for any number above one.
+  const body = applyUpdateFlags(found, { replicas: Math.min(replicas, 2) });
+  const plan = await tryCallRoute(api, "POST /skein/v1/plan", {
+    query: { service: found.ID },
+    body,
+  });
+  if (plan.ok) return plan.value.risks ?? [];
+
+  // The update itself reports a spec that is refused. 0.16.0 cannot plan a service with a volume.
+  const isAnswered = plan.error.status >= 400 && plan.error.status <= 501;
+  if (isAnswered) return [];
+  throw toCommandError(plan.error, what);
 }
 
 function remove(names: readonly string[], flags: ServiceCommandFlags): Promise<void> {

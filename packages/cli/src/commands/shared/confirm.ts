@@ -19,3 +19,8 @@ export async function confirm(question: string, isDefault: boolean): Promise<boo
   const reply = await promptLine(`${question} ${isDefault ? "[Y/n]" : "[y/N]"} `, "no");
   return reply === "" ? isDefault : /^y(es)?$/i.test(reply);
 }
+
+/** Only a terminal is asked. A script gets an error. */
+export function isInteractive({ json }: { readonly json?: boolean }): boolean {
+  return process.stdin.isTTY === true && process.stderr.isTTY === true && json !== true;
+}

@@ -1,8 +1,8 @@
 /** `skein stack deploy`: builds the images, sends the stack, and waits for the result. */
 import type { DeployedStack } from "@skein/common/api/skein-responses";
+import { SOURCE_RECORD_KEY, type SourceRecord } from "@skein/common/compose/source-record";
 import { mapAt } from "@skein/common/compose/tree";
 import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
-import { validateStackName } from "@skein/common/model/stack";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -10,9 +10,17 @@ import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/
 import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
 import type { LoadedStack } from "../../stack/load.ts";
 import type { ResolvedStack } from "../../stack/resolve.ts";
+import { describeSource } from "../../stack/source.ts";
 import { buildImage } from "../image/build-image.ts";
+import { type AcceptFlags, checkLosses } from "../shared/accept-losses.ts";
 import { connectApi, retryOnConflict, toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
+import {
+  checkAgainstStack,
+  checkOverrideFile,
+  checkStackName,
+  printSources,
+} from "./check-project.ts";
 import { type FileFlags, load } from "./load-files.ts";
 import { type ReportFlags, reportAndWait } from "./report.ts";
 import {
@@ -25,6 +33,7 @@ import {
 import { type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
 
 export type DeployFlags = FileFlags &
+  AcceptFlags &
   ReportFlags & {
     readonly allowMissingFiles?: boolean;
     readonly build?: boolean;
@@ -51,36 +60,36 @@ async function sendAndWait(
   flags: DeployFlags,
   attempt: { mayBeAccepted: boolean },
 ): Promise<void> {
-  const loaded = load(flags, `deploy stack ${given ?? ""}`.trim());
-  const name = given ?? loaded.name;
+  const stack = load(flags, `deploy stack ${given ?? ""}`.trim(), given);
+  const { name } = stack;
   const what = `deploy stack ${name}`;
-  const invalid = validateStackName(name);
-  if (invalid !== undefined) {
-    const remedy = "Give it a name, as in skein deploy myapp, or set name: in the Compose file.";
-    throw new CommandError(`Cannot ${what}: ${invalid}\n${remedy}`);
-  }
+  checkStackName(stack, what);
   const api = await connectApi(flags, what);
+  checkOverrideFile(stack, flags, what);
+  printSources(stack, flags);
   // A manager of an earlier release has no clock.
   const clock = await tryCallRoute(api, "GET /skein/v1/clock");
   const session = { api, flags, what, attempt, started: clock.ok ? clock.value.Now : undefined };
 
-  const stack = { ...loaded, name };
+  // A build moves the tags of the stack's images, so this comes first.
+  const source = describeSource(stack);
+  await checkAgainstStack(session, stack, source);
   await checkAbsoluteBinds(session, stack, flags.detach === true);
   let prepared = await prepareProjectPaths(session, stack);
   const getPaths = () => (typeof prepared === "string" ? undefined : prepared);
   if (!flags.allowMissingFiles)
-    checkMissingFiles(session, loaded, getPaths(), flags.build !== false);
+    checkMissingFiles(session, stack, getPaths(), flags.build !== false);
   const images = await buildStackImages(api, getPaths()?.stack ?? stack, flags);
 
   // Another revision may have come during the build, and changed what the paths are.
   const response = await retryOnConflict(async (count) => {
     if (count > 1) prepared = await prepareProjectPaths(session, stack);
-    return sendStack(session, { stack, prepared, images });
+    return sendStack(session, { stack, source, prepared, images });
   });
   await reportAndWait(api, name, response, {
     ...flags,
     paths: getPaths()?.plan.paths,
-    file: loaded.fileNames,
+    file: stack.fileNames,
   });
 }
 
@@ -95,13 +104,14 @@ interface Session {
 
 interface BuiltStack {
   readonly stack: LoadedStack;
+  readonly source: SourceRecord;
   readonly prepared: Awaited<ReturnType<typeof prepareProjectPaths>>;
   readonly images: ReadonlyMap<string, string>;
 }
 
 async function sendStack(
   session: Session,
-  { stack, prepared, images }: BuiltStack,
+  { stack, source, prepared, images }: BuiltStack,
 ): Promise<DeployedStack> {
   const { api, flags, what, attempt, started } = session;
   const { name } = stack;
@@ -110,7 +120,7 @@ async function sendStack(
   const mode = flags.resolveImage ?? "always";
   const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
   const body = {
-    Compose: tree,
+    Compose: { ...Object(tree), [SOURCE_RECORD_KEY]: source },
     Configs: encodeContents(built, "configs"),
     Secrets: encodeContents(built, "secrets"),
     ...(flags.note === undefined ? {} : { Note: flags.note }),
@@ -130,8 +140,13 @@ async function sendStack(
     if (result.ok) return result.value;
     throw toCommandError(withLineNumbers(result.error, stack), what);
   };
+  const checked = await send(true);
+  await checkLosses({ risks: checked.Risks }, flags, what);
+
   const isPlan = flags.plan === true;
-  const response = await (paths ? deployWithPaths(session, paths, { send, isPlan }) : send(isPlan));
+  let response = checked;
+  if (paths) response = await deployWithPaths(session, paths, { send, checked, isPlan });
+  else if (!isPlan) response = await send(false);
 
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
   for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))

@@ -8,13 +8,14 @@ export type FileFlags = GlobalFlags & {
   readonly profile?: readonly string[];
 };
 
-export function toLoadOptions(flags: FileFlags): StackLoadOptions {
+export function toLoadOptions(flags: FileFlags, name?: string): StackLoadOptions {
   const environment = new Map(
     Object.entries(process.env).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, value] as const],
     ),
   );
   return {
+    name,
     files: flags.composeFile ?? [],
     envFiles: flags.envFile ?? [],
     profiles: flags.profile,
@@ -22,11 +23,12 @@ export function toLoadOptions(flags: FileFlags): StackLoadOptions {
   };
 }
 
-export function load(flags: FileFlags, what: string): LoadedStack {
-  const loaded = loadStack(toLoadOptions(flags));
+export function load(flags: FileFlags, what: string, stack?: string): LoadedStack {
+  const loaded = loadStack(toLoadOptions(flags, stack));
   if (!loaded.ok) throw new CommandError(`Cannot ${what}:${lines(loaded.error)}`);
   for (const name of loaded.value.unset)
     printNotice(`variable ${name} is not set, using an empty string`);
+  for (const name of loaded.value.unusedVariables) printNotice(`${name} has no effect in Skein`);
   return loaded.value;
 }
 

@@ -7,6 +7,7 @@ import os from "node:os";
 import { basename, dirname } from "node:path";
 import type { EngineMount } from "@skein/common/api/container-shape";
 import { formatFeatureRelease } from "@skein/common/api/feature-releases";
+import type { ApiService } from "@skein/common/api/objects";
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
@@ -154,7 +155,11 @@ export function checkMissingFiles(
 
 type Revisions = StackResponse["Revisions"];
 
-async function fetchStoredRevisions(api: ApiClient, id: string, what: string): Promise<Revisions> {
+export async function fetchStoredRevisions(
+  api: ApiClient,
+  id: string,
+  what: string,
+): Promise<Revisions> {
   const response = await tryCallRoute(api, "GET /skein/v1/stacks/{id}", { id });
   if (response.ok) return response.value.Revisions;
   if (response.error.status === 404) return [];
@@ -202,12 +207,20 @@ async function gatherFacts(
   };
 }
 
-async function fetchDeployedBinds(
+/** Empty if there is no such stack. */
+export function fetchServicesOfStack(
   { api, what }: PathSession,
   stack: string,
-): Promise<readonly DeployedBind[]> {
+): Promise<readonly ApiService[]> {
   const query = buildFilterQuery([`label=${STACK_LABEL}=${stack}`], what);
-  return (await callRoute(api, "GET /services", what, { query })).flatMap((found) => {
+  return callRoute(api, "GET /services", what, { query });
+}
+
+async function fetchDeployedBinds(
+  session: PathSession,
+  stack: string,
+): Promise<readonly DeployedBind[]> {
+  return (await fetchServicesOfStack(session, stack)).flatMap((found) => {
     const service = getServiceName(found).slice(stack.length + 1);
     const mounts: readonly EngineMount[] = found.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [];
     return mounts.flatMap(({ Type = "bind", Source = "", Target = "" }) => {
@@ -274,6 +287,8 @@ export function describeUploads({ revision, plan, bundles }: PreparedPaths): obj
 interface Deployment {
   /** Sends the stack, or with `isDry` only has it checked. */
   readonly send: (isDry: boolean) => Promise<DeployedStack>;
+  /** The result of a dry run. */
+  readonly checked: DeployedStack;
   /** Nothing is to be sent or changed. */
   readonly isPlan: boolean;
 }
@@ -282,10 +297,9 @@ interface Deployment {
 export async function deployWithPaths(
   session: PathSession,
   prepared: PreparedPaths,
-  { send, isPlan }: Deployment,
+  { send, checked, isPlan }: Deployment,
 ): Promise<DeployedStack> {
   const { plan, facts } = prepared;
-  const checked = await send(true);
   const { Fills: fills = [] } = checked;
   if (!isPlan) {
     createMissingSources(prepared, session.what);

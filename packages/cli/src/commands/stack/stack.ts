@@ -2,6 +2,8 @@
 
 import type { StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
+import { withoutSourceRecord } from "@skein/common/compose/source-record";
+import type { YamlTree } from "@skein/common/compose/tree";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
@@ -12,6 +14,7 @@ import { loadStack } from "../../stack/load.ts";
 import { formatOutcome } from "../../stack/outcome.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
 import { printServiceTable } from "../service/table.ts";
+import { ACCEPT_OPTION } from "../shared/accept-losses.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { collectValues, parseCountFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, retryOnConflict } from "../shared/requests.ts";
@@ -71,6 +74,7 @@ function addDeploy(parent: SkeinCommand): void {
     .option("--plan", "Show the changes without applying them")
     .option("--no-build", "Do not build images")
     .option("--allow-missing-files", "Accept missing submodules, LFS pointers and emptied paths")
+    .option(...ACCEPT_OPTION)
     .addOption(
       new Option(
         "--resolve-image <when>",
@@ -215,7 +219,7 @@ async function diff(
   flags: FileFlags,
 ): Promise<void> {
   const revisions = await fetchRevisions(name, flags);
-  warnOfUnsentPaths(revisions.at(-1), flags);
+  warnOfUnsentPaths(name, revisions.at(-1), flags);
   const find = (wanted: string | undefined, fallback: number): Revision => {
     const found =
       wanted === undefined
@@ -232,7 +236,7 @@ async function diff(
   const older = find(from, -2);
   const newer = find(to, -1);
   const changed = [
-    ...diffLines(stringify(older.Compose), stringify(newer.Compose)),
+    ...diffLines(formatRevision(older), formatRevision(newer)),
     ...listChangedFiles(older, newer),
     ...diffPathRecords(readRevisionPaths(older), readRevisionPaths(newer)),
   ];
@@ -243,13 +247,18 @@ async function diff(
   }
 }
 
+function formatRevision({ Compose }: Revision): string {
+  // The cast is safe: parsed JSON holds only maps, lists and scalars.
+  return stringify(withoutSourceRecord(Compose as YamlTree));
+}
+
 /** The command works in any directory, so a project that was not named may fail to load. */
-function warnOfUnsentPaths(revision: Revision | undefined, flags: FileFlags): void {
+function warnOfUnsentPaths(name: string, revision: Revision | undefined, flags: FileFlags): void {
   const record = revision && readRevisionPaths(revision);
   if (record === undefined || record.size === 0) return;
   const project = flags.composeFile
-    ? ok(load(flags, "load the Compose file"))
-    : loadStack(toLoadOptions(flags));
+    ? ok(load(flags, "load the Compose file", name))
+    : loadStack(toLoadOptions(flags, name));
   if (!project.ok) return;
   for (const warning of listUnsentPaths(project.value, record)) printNotice(warning);
 }

@@ -10,6 +10,8 @@
  */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
+import type { ServiceRisk } from "@skein/common/api/skein-responses";
+import { isSameRevisionTree } from "@skein/common/compose/source-record";
 import { type ComposeStack, readComposeStack } from "@skein/common/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { stackId } from "@skein/common/ids";
@@ -43,6 +45,7 @@ export interface StackDeployment {
   readonly changes: readonly StackChange[];
   readonly ignored: readonly ComposeDiagnostic[];
   readonly warnings: readonly string[];
+  readonly risks: readonly ServiceRisk[];
   /** Published ports that must be free. */
   readonly newPorts: readonly number[];
   /** The command may be proposed only if there is none. */
@@ -71,7 +74,7 @@ export function planStackDeployment(
   const parts = [networks.value.before, files.value.before, services.value, unused];
   const steps = parts.flatMap((part) => part.steps);
   const changes = parts.flatMap((part) => part.changes);
-  const { newPorts } = services.value;
+  const { newPorts, risks } = services.value;
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
   if (request.only !== undefined) warnings.push(...describeEarlierRollback(request, steps));
   const revision = {
@@ -83,7 +86,7 @@ export function planStackDeployment(
     ...(hasFeature(context.view.cluster, "siteEvidence") &&
       omitUndefined({ started: request.started, rolledBackTo: request.revision?.number })),
   };
-  const found = { ignored: stack.ignored, warnings, newPorts, fills: paths.value.fills };
+  const found = { ignored: stack.ignored, warnings, risks, newPorts, fills: paths.value.fills };
   // A revision would claim that the kept services had gone back.
   if (request.isRepeated || (request.kept?.length && steps.length === 0))
     return ok({ ...found, command: undefined, changes });
@@ -201,7 +204,10 @@ function buildCommand({
   const found = findStack(context.view, request.name);
   const last = found?.revisions.at(-1);
   const hasFailed = findLastFailure(found?.revisions ?? []) !== undefined;
-  if (steps.length === 0 && last?.compose === revision.compose && !hasFailed) return undefined;
+  const isSameFile = (): boolean =>
+    last !== undefined &&
+    isSameRevisionTree(JSON.parse(last.compose), JSON.parse(revision.compose));
+  if (steps.length === 0 && !hasFailed && isSameFile()) return undefined;
   return {
     kind: "write-stack",
     stackId: found?.id ?? stackId(context.newId()),

@@ -8,6 +8,7 @@ import {
   unimplemented,
 } from "@skein/common/api/api-error";
 import { nextForceUpdate } from "@skein/common/api/force-update";
+import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
 import { isComposeJob } from "@skein/common/compose/jobs";
 import type { StackService } from "@skein/common/compose/service";
@@ -22,6 +23,7 @@ import { forceUpdateToEngine } from "../engine/force-update.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { createNetworkResolver } from "../networks.ts";
 import { findPlatformError } from "../service-platforms.ts";
+import { listServiceRisks } from "../service-risks.ts";
 import { listServiceWarnings } from "../service-warnings.ts";
 import {
   buildServiceCreate,
@@ -53,6 +55,7 @@ import {
 
 export interface StackServicePlan extends StackPlanPart {
   readonly warnings: readonly string[];
+  readonly risks: readonly ServiceRisk[];
   readonly newPorts: readonly number[];
   /** The services whose spec stays in force for now, or comes back if the deployment fails. */
   readonly unchanged: readonly Service[];
@@ -90,14 +93,12 @@ export function planStackServices(
   }
   if (failures.length > 0) return combineFailures(failures, request);
   const kept = new Set(wanted.map(({ command }) => command.spec.name));
-  const obsolete = context.view.services.list().filter((service) => {
-    const isOurs = belongsToStack(request.name, service.spec.labels) && service.removed !== true;
-    return (
-      isOurs && !kept.has(service.spec.name) && request.only?.includes(service.spec.name) !== false
-    );
-  });
+  const obsolete = listObsoleteServices(input, kept);
   const order = new OrderPlanner(context.view, request, wanted, obsolete);
   const writes = wanted.map((row) => ({ ...row, steps: order.planWrite(row) }));
+  const written = writes
+    .filter(({ steps }) => steps.length > 0)
+    .map(({ found, command }) => ({ found, spec: command.spec }));
   const mayRollBack = listRollbackTriggers(context.view, request, services).length > 0;
   const removals = obsolete.map((found) => ({
     found,
@@ -125,10 +126,21 @@ export function planStackServices(
         obsolete.map(({ spec }) => spec.name),
       ),
     ],
+    risks: listServiceRisks(context.view, written),
     newPorts: wanted.flatMap(({ newPorts }) => newPorts),
     unchanged: all.flatMap(({ found, steps }) =>
       mayRollBack || steps.every(({ kind }) => kind === "hold-service") ? (found ?? []) : [],
     ),
+  });
+}
+
+function listObsoleteServices(
+  { request, context }: StackPlanInput,
+  kept: ReadonlySet<string>,
+): readonly Service[] {
+  return context.view.services.list().filter(({ spec, removed }) => {
+    const isOurs = belongsToStack(request.name, spec.labels) && removed !== true;
+    return isOurs && !kept.has(spec.name) && request.only?.includes(spec.name) !== false;
   });
 }
 

@@ -28,6 +28,7 @@ import { planServiceChange } from "../../plan.ts";
 import { validatePortLimit } from "../../port-limit.ts";
 import { planRebalance } from "../../rebalance.ts";
 import { resolveService } from "../../resolve.ts";
+import { listServiceRisks } from "../../service-risks.ts";
 import { createNameResolvers } from "../../services.ts";
 import { buildNodeMessages } from "../../status/node-message.ts";
 import type { ApiBackend } from "../backend.ts";
@@ -66,7 +67,11 @@ const planHandler = skeinHandler("plan", ["service"], (backend, request) => {
   const writes = [{ serviceId: current?.value.id ?? serviceId("planned"), ports: spec.ports }];
   orThrow(validatePortLimit(backend.view, { what: `Cannot plan service ${spec.name}`, writes }));
   const taken = current === undefined && backend.view.serviceByName(spec.name) !== undefined;
-  if (!taken) return json(planServiceChange(context, spec, current?.value));
+  if (!taken) {
+    const risks = listServiceRisks(backend.view, [{ found: current?.value, spec }]);
+    const plan = planServiceChange(context, spec, current?.value);
+    return json({ ...plan, ...(risks.length > 0 && { risks }) });
+  }
   const text = `it already exists\nUse --service ${spec.name} to plan an update.`;
   return errorReply(409, "service-name-taken", `Cannot plan service ${spec.name}: ${text}`);
 });

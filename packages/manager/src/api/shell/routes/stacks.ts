@@ -246,6 +246,7 @@ function deploymentToJson(
     Changes: done.changes.map(changeToJson),
     Ignored: done.ignored.map(({ path, reason }) => ({ Path: path, Reason: reason })),
     Warnings: done.warnings,
+    ...(done.risks.length > 0 && { Risks: done.risks }),
     ...(done.fills.length > 0 && {
       Fills: done.fills.map((fill) => ({
         Volume: fill.volume,
