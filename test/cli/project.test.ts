@@ -81,6 +81,23 @@ describe("a project on a local cluster", function () {
     });
   }
 
+  it("is planned and updated with a named volume, which keeps its data", async () => {
+    const server = (version: string) => `const fs = require("fs");
+      fs.appendFileSync(process.env.DATA + "/log", "${version}");
+      const page = fs.readFileSync(process.env.DATA + "/log");
+      require("http").createServer((_, response) => response.end(page)).listen(process.env.PORT)`;
+    const directory = writeProject("kept", { "package.json": "{}", "server.js": server("one") });
+    const run = ["run", directory, "-v", "data:/data", "-e", "DATA=/data", ...SHORT_MONITOR];
+    await skein(...run);
+
+    writeProject("kept", { "server.js": server("two") });
+    const printed = await skein(...run, "--update");
+    expect((await request(printed, "/")).body).to.equal("onetwo");
+    const plan = await skein("plan", "--service", "kept", "--replicas", "2", "--json");
+    expect(JSON.parse(plan)).to.include({ replaced: 0, added: 1, unplaced: 0 });
+    await skein("rm", "kept");
+  });
+
   it("builds once, and keeps each build for as long as a rollback can return to it", async () => {
     const directory = writeProject("built", {
       "package.json": '{ "scripts": { "build": "echo $$ | cat word - >page" } }',

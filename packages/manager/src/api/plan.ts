@@ -5,9 +5,8 @@
 import type { ServiceChangePlan } from "@skein/common/api/skein-responses";
 import { serviceId, type TaskId, taskId } from "@skein/common/ids";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
-import { getReplicas, isGlobal } from "@skein/common/model/service-mode";
-import type { Task } from "@skein/common/model/task";
-import { isTerminal } from "@skein/common/model/task-state";
+import { getReplicas, isGlobal, isJob } from "@skein/common/model/service-mode";
+import type { Slot, Task } from "@skein/common/model/task";
 import type { StoreTime } from "@skein/common/time";
 import { findMisplacedTasks } from "../leader/orchestrator/enforce.ts";
 import { findIneligibleSlots, findNodesWithoutSlot } from "../leader/orchestrator/node-slots.ts";
@@ -20,6 +19,7 @@ import { withoutPlacement } from "../store/task-version.ts";
 import type { ClusterView } from "../store/view.ts";
 import { explainNodeEligibility } from "./explain/placement.ts";
 import { diffServiceSpecs } from "./history/service-history.ts";
+import { simulateView } from "./simulated-view.ts";
 
 export interface ServicePlanContext {
   readonly view: ClusterView;
@@ -33,28 +33,55 @@ export function planServiceChange(
 ): ServiceChangePlan {
   const { view } = context;
   const changes = diffServiceSpecs(current?.spec.engine ?? "{}", spec.engine);
-  const { added, removed } = slotChanges(view, spec, current);
-  const stopped = current === undefined ? [] : findReplaced(view, spec, current);
-  const slots = current === undefined ? 0 : view.slotsOfService(current.id).length;
-  const replaced = Math.min(stopped.length, slots - removed);
-  const result = simulate(context, spec, {
-    current,
-    count: replaced + added,
-    ends: new Set(stopped),
-  });
+  const { kept, added, removed } = planSlots(view, spec, current);
+  const ends = new Set(current === undefined ? [] : findReplaced(view, spec, current));
+  const replaced = kept
+    .filter((slot) => slot.taskId !== undefined && ends.has(slot.taskId))
+    .slice(0, isGlobal(spec.mode) ? undefined : getReplicas(spec.mode));
+  const result = simulate(context, spec, { current, slots: [...replaced, ...added], ends });
   const action = current === undefined ? "create" : changes.length === 0 ? "nothing" : "update";
-  return { service: spec.name, action, changes, replaced, added, removed, ...result };
+  const counts = { replaced: replaced.length, added: added.length, removed };
+  return { service: spec.name, action, changes, ...counts, ...result };
 }
 
-function slotChanges(view: ClusterView, spec: ServiceSpec, current: Service | undefined) {
+/** The scheduler needs the real slot of a task, because a slot follows its volumes. */
+type PlannedSlot = Pick<Slot, "slot" | "pinnedTo">;
+
+interface SlotPlan {
+  /** The slots that may stay. Any slot of a replicated service may. */
+  readonly kept: readonly Slot[];
+  readonly added: readonly PlannedSlot[];
+  readonly removed: number;
+}
+
+function planSlots(view: ClusterView, spec: ServiceSpec, current: Service | undefined): SlotPlan {
   const states = current === undefined ? [] : listSlotStates(view, current);
-  if (isGlobal(spec.mode)) {
-    const next = { ...EMPTY, ...current, spec };
-    const added = findNodesWithoutSlot(view, next, states).length;
-    return { added, removed: findIneligibleSlots(view, next, states).length };
+  const slots = states.map(({ slot }) => slot);
+  if (!isGlobal(spec.mode)) {
+    const more = (getReplicas(spec.mode) ?? 0) - slots.length;
+    const added = listFreeSlots(spec, slots, more).map((slot) => ({ slot }));
+    return { kept: slots, added, removed: Math.max(0, -more) };
   }
-  const more = (getReplicas(spec.mode) ?? 0) - states.length;
-  return { added: Math.max(0, more), removed: Math.max(0, -more) };
+
+  const next = { ...EMPTY, ...current, spec };
+  const nodes = findNodesWithoutSlot(view, next, states);
+  const free = listFreeSlots(spec, slots, nodes.length);
+  const leaving = new Set(findIneligibleSlots(view, next, states).map(({ slot }) => slot));
+  return {
+    kept: slots.filter((slot) => !leaving.has(slot)),
+    added: nodes.map(({ id }, at) => ({ slot: free[at] ?? 0, pinnedTo: id })),
+    removed: leaving.size,
+  };
+}
+
+/** The lowest unused slot numbers. A job's slots count from 0. */
+function listFreeSlots({ mode }: ServiceSpec, slots: readonly Slot[], count: number): number[] {
+  const taken = new Set(slots.map(({ slot }) => slot));
+  const free: number[] = [];
+  for (let slot = isJob(mode) ? 0 : 1; free.length < count; slot += 1) {
+    if (!taken.has(slot)) free.push(slot);
+  }
+  return free;
 }
 
 /** The tasks to replace: all if the task spec changed, else those that break the new placement. */
@@ -62,26 +89,27 @@ function findReplaced(view: ClusterView, spec: ServiceSpec, current: Service): r
   const isDirty = !isDeepEqual(withoutPlacement(current.spec.task), withoutPlacement(spec.task));
   if (isDirty) return view.slotsOfService(current.id).flatMap(({ taskId: id }) => id ?? []);
   const next = { ...current, spec };
-  const moved = simulatedView(view, { service: next, pending: [] });
+  const moved = simulateView(view, { service: next, pending: [] });
   return findMisplacedTasks(moved, next).map(({ taskId: id }) => id);
 }
 
 interface Trial {
   readonly current: Service | undefined;
-  readonly count: number;
+  /** The slots that get a new task. */
+  readonly slots: readonly PlannedSlot[];
   /** Tasks that would end and free their resources. */
   readonly ends: ReadonlySet<TaskId>;
 }
 
 const PLANNED = serviceId("planned");
 
-/** Runs the scheduler on `count` hypothetical tasks. */
+/** Runs the scheduler on hypothetical tasks. */
 function simulate(context: ServicePlanContext, spec: ServiceSpec, trial: Trial) {
-  const { current, count, ends } = trial;
+  const { current, slots, ends } = trial;
   const service: Service = { ...EMPTY, ...current, id: current?.id ?? PLANNED, spec };
-  const pending = Array.from({ length: count }, (_, index) => simulatedTask(service, index));
+  const pending = slots.map((slot) => simulatedTask(service, slot));
   const without = (task: Task): boolean => ends.has(task.id);
-  const view = simulatedView(context.view, { service, pending, without });
+  const view = simulateView(context.view, { service, pending, without });
   const { commands } = scheduleTasks({ view, now: context.now, wall: 0, newId: () => "" });
   const byNode = new Map<string, number>();
   for (const command of commands) {
@@ -91,11 +119,11 @@ function simulate(context: ServicePlanContext, spec: ServiceSpec, trial: Trial) 
   const placement = [...byNode]
     .map(([id, tasks]) => ({ node: getNodeName(context.view, id), tasks }))
     .sort((a, b) => (a.node < b.node ? -1 : 1));
-  const unplaced = count - placement.reduce((sum, { tasks }) => sum + tasks, 0);
+  const unplaced = slots.length - placement.reduce((sum, { tasks }) => sum + tasks, 0);
   const error = commands.find((command) => command.kind === "explain-tasks")?.items[0]?.error;
   const [first] = pending;
   if (unplaced === 0 || first === undefined) return { placement, unplaced };
-  const full = simulatedView(view, {
+  const full = simulateView(view, {
     service,
     pending: [],
     placed: applyAssignments(commands, pending),
@@ -144,71 +172,23 @@ const EMPTY: Service = {
   ports: [],
 };
 
-/** Higher than any real slot number. */
-const SIMULATED_SLOT = 1_000_000;
-
-function simulatedTask(service: Service, index: number): Task {
+function simulatedTask(service: Service, { slot, pinnedTo }: PlannedSlot): Task {
   const { id, spec, taskIndex } = service;
   return {
-    id: taskId(`planned-${index}`),
+    id: taskId(`planned-${slot}`),
     version: 0,
     createdAt: 0,
     updatedAt: 0,
     stateSince: 0,
     serviceId: id,
     serviceName: spec.name,
-    slot: SIMULATED_SLOT + index,
+    slot,
+    ...(pinnedTo === undefined ? {} : { pinnedTo }),
     generation: 1,
     taskIndex,
     spec: spec.task,
     ports: spec.ports,
     desired: "running",
     status: { state: "pending", at: 0, message: "" },
-  };
-}
-
-interface Overlay {
-  readonly service: Service;
-  readonly pending: readonly Task[];
-  /** Selects the existing tasks that would end. */
-  readonly without?: (task: Task) => boolean;
-  /** Hypothetical tasks that are already placed on nodes. */
-  readonly placed?: readonly Task[];
-}
-
-function simulatedView(view: ClusterView, overlay: Overlay): ClusterView {
-  const { service, pending, placed = [], without = () => false } = overlay;
-  const remains = (task: Task): boolean => isTerminal(task.status.state) || !without(task);
-  const byId = new Map<TaskId, Task>(pending.map((task) => [task.id, task]));
-  return {
-    ...view,
-    index: view.index,
-    time: view.time,
-    cluster: view.cluster,
-    services: {
-      ...view.services,
-      size: view.services.size,
-      get: (id) => (id === service.id ? service : view.services.get(id)),
-    },
-    tasks: {
-      ...view.tasks,
-      size: view.tasks.size,
-      get: (id) => byId.get(id) ?? view.tasks.get(id),
-    },
-    nodes: view.nodes,
-    slots: view.slots,
-    configs: view.configs,
-    slotsOfService: (id) => view.slotsOfService(id),
-    serviceByName: (name) => view.serviceByName(name),
-    configByName: (name) => view.configByName(name),
-    pendingTasks: () => pending,
-    tasksOfService: (id) => [
-      ...view.tasksOfService(id).filter(remains),
-      ...placed.filter(({ serviceId }) => serviceId === id),
-    ],
-    tasksOfNode: (id) => [
-      ...view.tasksOfNode(id).filter(remains),
-      ...placed.filter(({ nodeId }) => nodeId === id),
-    ],
   };
 }
