@@ -87,6 +87,14 @@ describe("an image's VOLUME", function () {
     await create("db");
     await write("db.1");
     await waitForProblem("db:/data");
+    for (const [replicas, accept] of [
+      [0, "lost-files"],
+      [2, "empty-replica"],
+    ]) {
+      const { code, err } = await cluster.attempt("scale", `db=${replicas}`);
+      expect(err).to.include("skein.backup.uncovered=/data").and.include(`add --accept ${accept}`);
+      expect(code).to.equal(1);
+    }
     const warning = await skein("service update --force db");
     expect(warning).to.include(KEPT).and.include("skein volume promote db.data --copy ID");
     await waitForProblem("volume-left-behind");

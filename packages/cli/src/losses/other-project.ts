@@ -1,6 +1,7 @@
 /** Decides whether a Compose file is of another project than the stack that it would replace. */
-import type { ProjectOrigin } from "@skein/common/compose/source-record";
+
 import { pairsToMap } from "@skein/common/compose/merge-rules";
+import type { ProjectOrigin } from "@skein/common/compose/source-record";
 import { isList, isMap, mapAt, scalarText, type YamlTree } from "@skein/common/compose/tree";
 import type { StackChangePlan } from "./plan.ts";
 
@@ -22,7 +23,9 @@ export function isOtherProject(plan: StackChangePlan): boolean {
   if (evidence.has("same") && !evidence.has("different")) return false;
 
   // Without Git, or in a fork, only the services can tell.
-  return replacesApp(listTraits(last), listTraits(project.tree));
+  const [old, next] = [listTraits(last), listTraits(project.tree)];
+  if (formerFiles.isOnThisMachine && replacesAllAddresses(old, next)) return true;
+  return replacesApp(old, next);
 }
 
 function compareRepositories(
@@ -40,6 +43,16 @@ interface ServiceTraits {
   readonly program: string;
   /** Its published ports and domains, as written. */
   readonly addresses: readonly string[];
+}
+
+/** Two sites that were made from one file differ only in their ports or domains. */
+function replacesAllAddresses(
+  before: readonly ServiceTraits[],
+  after: readonly ServiceTraits[],
+): boolean {
+  const old = new Set(before.flatMap(({ addresses }) => addresses));
+  const next = after.flatMap(({ addresses }) => addresses);
+  return old.size > 0 && next.length > 0 && !next.some((address) => old.has(address));
 }
 
 /**

@@ -52,6 +52,34 @@ describe("compose files", () => {
     expect(loaded(["shop/a.yml", "shop/b.yml"]).name).to.equal("other");
   });
 
+  it("takes the argument, then COMPOSE_PROJECT_NAME, and defines that variable as the name", () => {
+    const file = 'services: {web: {image: host, hostname: "${COMPOSE_PROJECT_NAME:?}"}}';
+    write({ "shop/a.yml": file, "shop/b.yml": `name: own\n${file}` });
+    const read = (files: readonly string[], more: Partial<StackLoadOptions> = {}) => {
+      const { name, nameSource, tree } = loaded(files, more);
+      return [nameSource, name, mapAt(mapAt(tree, "services"), "web")["hostname"]].join(" ");
+    };
+    const empty = { environment: new Map([["COMPOSE_PROJECT_NAME", ""]]) };
+    expect(read(["shop/a.yml"], empty)).to.equal("directory shop shop");
+    expect(read(["shop/b.yml"])).to.equal("file own own");
+    write({ "shop/.env": "COMPOSE_PROJECT_NAME=live" });
+    expect(read(["shop/b.yml"])).to.equal("variable live live");
+    expect(read(["shop/b.yml"], { name: "given" })).to.equal("argument given given");
+  });
+
+  it("lets the file's name have a default for COMPOSE_PROJECT_NAME", () => {
+    write({ "shop/a.yml": "name: ${COMPOSE_PROJECT_NAME:-app}\nservices: {web: {image: host}}" });
+    expect(loaded(["shop/a.yml"]).name).to.equal("app");
+  });
+
+  it("lists the COMPOSE_ variables that nothing reads", () => {
+    write({
+      "a.yml": 'services: {web: {image: host, hostname: "${COMPOSE_OWN}"}}',
+      ".env": "COMPOSE_OWN=a\nCOMPOSE_PROFILES=b\nCOMPOSE_REMOVE_ORPHANS=1",
+    });
+    expect(loaded(["a.yml"]).unusedVariables).to.deep.equal(["COMPOSE_REMOVE_ORPHANS"]);
+  });
+
   it("resolves the device of a volume only if it is a directory", () => {
     const bind = "{driver_opts: {type: none, o: bind, device: ./data}}";
     const memory = "{driver_opts: {type: tmpfs, device: tmpfs}}";

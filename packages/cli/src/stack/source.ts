@@ -43,12 +43,14 @@ function readRepository(path: string): ProjectOrigin["repository"] {
   return { file, ...omitUndefined({ name, root }) };
 }
 
-/** What this checkout still has of the files of an earlier deployment. */
+/** What this machine still has of the files of an earlier deployment. */
 export interface FormerFiles {
   /** By the path of a file that is no longer read: the services that it defines today. */
   readonly services: ReadonlyMap<string, readonly string[]>;
   /** The first file was in another directory of the repository, and is still there. */
   readonly isBeside: boolean;
+  /** The first file exists on this machine, at the path that it was deployed from. */
+  readonly isOnThisMachine: boolean;
 }
 
 export function findFormerFiles(former: SourceRecord | undefined, now: SourceRecord): FormerFiles {
@@ -59,7 +61,10 @@ export function findFormerFiles(former: SourceRecord | undefined, now: SourceRec
 
   const [from, to] = [repository?.file, former?.origin.repository?.file];
   const isElsewhere = from !== undefined && to !== undefined && dirname(from) !== dirname(to);
+  const first = former?.files[0]?.path;
   return {
+    isOnThisMachine:
+      first !== undefined && existsSync(resolve(former?.origin.directory ?? "", first)),
     services: new Map(unread.map((path) => [path, listServices(resolve(directory, path))])),
     isBeside: isElsewhere && existsSync(join(directory, relative(`/${dirname(from)}`, `/${to}`))),
   };

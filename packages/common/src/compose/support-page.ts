@@ -32,8 +32,9 @@ YAML tags \`!reset\` and \`!override\`, anchors, \`<<\` and every form of
 ## Files, variables, values
 
 - Without \`-c\` the files are those that \`COMPOSE_FILE\` names, or \`compose.yaml\` and its other
-  usual names with their override. \`COMPOSE_FILE\` and \`COMPOSE_PROFILES\` may also be set
-  in \`.env\`.
+  usual names with their override, which [servers refuse](stacks.md#names-and-files).
+- \`COMPOSE_FILE\`, \`COMPOSE_PROFILES\` and \`COMPOSE_PROJECT_NAME\` may also be set in
+  \`.env\`. Other variables of Docker Compose have no effect, and get a warning.
 - Several files, \`include\`, \`extends\` and the documents of one file merge key by key as in
   Docker Compose.
 - UTF-8 and UTF-16 are read, other encodings are rejected.
