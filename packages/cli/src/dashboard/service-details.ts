@@ -2,7 +2,7 @@
 
 import type { ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { SpecChange } from "@skein/common/api/skein-responses";
-import { tryParseJson } from "@skein/common/json";
+import { hideChangedValues } from "@skein/common/api/spec-changes";
 import { formatHostPrefix } from "@skein/common/model/port-address";
 import type { DashboardAccess } from "@skein/dashboard/calls";
 import type {
@@ -13,7 +13,7 @@ import type {
 } from "@skein/dashboard/details";
 import { formatBytes } from "@skein/dashboard/model/usage";
 import type { ApiClient } from "../api/client.ts";
-import { fieldAt, listAt, textAt } from "../api/json-path.ts";
+import { fieldAt, textAt } from "../api/json-path.ts";
 import { tryCallRoute } from "../api/typed-call.ts";
 import { fetchPublishedHost, formatServiceUrls } from "../commands/service/urls.ts";
 import { callRoute, getTaskSlot, listTasks } from "../commands/shared/requests.ts";
@@ -45,7 +45,7 @@ export async function fetchServiceConfig(
   const urls = host && formatServiceUrls({ ...service, Endpoint: { ...endpoint, Ports } }, host);
   return {
     image: container.Image ?? "",
-    command: [...(container.Command ?? []), ...(container.Args ?? [])],
+    command: access === "full" ? [...(container.Command ?? []), ...(container.Args ?? [])] : [],
     schedule: spec.Labels?.["skein.schedule"],
     urls: urls?.split(", ").filter((url) => /^https?:\/\//.test(url)) ?? [],
     ports: ports.map(
@@ -108,28 +108,16 @@ function reverseChanges(changes: readonly SpecChange[]): readonly SpecChange[] {
   });
 }
 
-/** A read-only link gets the values of these fields only. Labels and options may hold passwords. */
+/** A read-only link gets the values of these fields only, and no names of variables or secrets. */
 const PUBLIC_FIELDS =
   /^(Mode|EndpointSpec|UpdateConfig|TaskTemplate\.(Resources|ContainerSpec\.Image))\b/;
 
 function redactChange(
-  { path, before, after }: SpecChange,
+  change: SpecChange,
   access: DashboardAccess,
 ): ServiceVersion["changes"][number] {
-  if (access !== "full" && !PUBLIC_FIELDS.test(path)) return { path };
-  if (!path.endsWith(".Env")) return { path, ...(before && { before }), ...(after && { after }) };
-  const [old, now] = [parseVariables(before), parseVariables(after)];
-  const summary = [...new Set([...old.keys(), ...now.keys()])]
-    .filter((name) => old.get(name) !== now.get(name))
-    .map((name) =>
-      now.has(name) ? `${name} ${old.has(name) ? "changed" : "added"}` : `${name} removed`,
-    );
-  return { path, summary: summary.join(", ") };
-}
-
-function parseVariables(json = "[]"): ReadonlyMap<string, string> {
-  const entries = listAt(tryParseJson(json)).map(String);
-  return new Map(entries.map((entry) => [entry.replace(/=.*/s, ""), entry]));
+  const { path } = change;
+  return access === "full" || PUBLIC_FIELDS.test(path) ? hideChangedValues(change) : { path };
 }
 
 /** Newest first. Includes deleted tasks, such as those of a job's earlier runs. */

@@ -1,7 +1,7 @@
 /** The commands `skein explain`, `plan`, `timeline` and `rebalance`. */
 import type { NodeEligibility, ServiceChangePlan } from "@skein/common/api/skein-responses";
 import { plural } from "../../output/text.ts";
-import { printSpecChanges } from "../service/changes.ts";
+import { printSpecChanges, withHiddenValues } from "../service/changes.ts";
 import { addSpecFlags, applyCreateFlags } from "../service/flags/spec-flags.ts";
 import { applyUpdateFlags } from "../service/service.ts";
 import { createServiceSpec } from "../service/spec.ts";
@@ -109,7 +109,7 @@ async function plan(image: string, args: readonly string[], flags: PlanFlags): P
   if (found === undefined) applyCreateFlags(body, flags);
   const query = found === undefined ? {} : { service: getServiceName(found) };
   const response = await callRoute(api, "POST /skein/v1/plan", what, { query, body });
-  if (flags.json === true) return printJson(response);
+  if (flags.json === true) return printJson(withHiddenValues(response));
   printPlan(response);
 }
 
