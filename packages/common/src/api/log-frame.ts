@@ -131,6 +131,9 @@ export const DELETED_TASK_ATTRIBUTE = "skein.task";
 /** Asks a service's or task's log for the attributes that identify the task, and no others. */
 export const LOG_ORIGIN_PARAMETER = "origin";
 
+/** Asks for lines in which the values of the service's variables and secrets are masked. */
+export const LOG_MASKED_PARAMETER = "masked";
+
 /** The attributes that identify the task of a line in a service's log. */
 export function listOriginAttributes(origin: LogOrigin): readonly LogAttribute[] {
   return [

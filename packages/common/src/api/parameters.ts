@@ -135,9 +135,9 @@ export const SKEIN_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly 
   "GET /containers/json": ["single"],
   "GET /events": ["asked", "single"],
   "GET /networks": ["asked"],
-  "GET /services/{id}/logs": ["access", "framed", "until", "deleted", "origin"],
+  "GET /services/{id}/logs": ["access", "framed", "until", "deleted", "origin", "masked"],
   "GET /tasks": ["brief"],
-  "GET /tasks/{id}/logs": ["framed", "until", "deleted", "origin"],
+  "GET /tasks/{id}/logs": ["framed", "until", "deleted", "origin", "masked"],
   "POST /services/{id}/update": ["to", "no-undo"],
   "POST /images/load": ["transient"],
 };

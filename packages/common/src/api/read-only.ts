@@ -3,7 +3,7 @@
  * closed until it is added.
  */
 import { fail, ok, type Result } from "../result.ts";
-import { LOG_ORIGIN_PARAMETER } from "./log-frame.ts";
+import { LOG_MASKED_PARAMETER, LOG_ORIGIN_PARAMETER } from "./log-frame.ts";
 import { matchRoute } from "./match-route.ts";
 import { isTruthyParameter } from "./query.ts";
 import type { Endpoint } from "./routes.ts";
@@ -90,6 +90,9 @@ export function authorizeReadOnly(method: string, url: string): Result<string, s
   // not know the replacement sends no details at all.
   if (isTruthyParameter(query.get("details") ?? undefined)) query.set(LOG_ORIGIN_PARAMETER, "1");
   query.delete("details");
+  // A mask would confirm a guess that the client has made the program log. It gets no line instead.
+  if (query.has(LOG_MASKED_PARAMETER)) query.set("tail", "0");
+  query.delete(LOG_MASKED_PARAMETER);
   // A machine's checks start processes and create network interfaces.
   query.delete("check");
   return ok(query.size === 0 ? path : `${path}?${query}`);

@@ -31,6 +31,7 @@ import { createNoopLinkReceiver } from "../replication/redirect.ts";
 import type { StoreClock } from "../replication/store-clock.ts";
 import type { Command } from "../store/command.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
+import { maskTaskReports } from "../store/task-masks.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
@@ -249,7 +250,7 @@ export class LeaderRuntime {
         this.#prober.probe(effect);
         return;
       case "propose":
-        this.#options.propose(effect.command, (result) => {
+        this.#options.propose(maskTaskReports(this.#options, effect.command), (result) => {
           if (this.#closed) return;
           this.#dispatcher.submit({ kind: "committed", token: effect.token, ok: result.ok });
         });

@@ -290,7 +290,7 @@ function buildEnvironment(
     ([name, value]) => name === "" || `${name}${value}`.includes("\0"),
   );
   if (bad !== undefined)
-    return fail(`invalid environment variable: ${JSON.stringify(bad.join("="))}`);
+    return fail(`invalid environment variable: ${JSON.stringify(`${bad[0]}=…`)}`);
   return ok(Object.fromEntries(env));
 }
 

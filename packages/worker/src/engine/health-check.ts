@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import type { Clock } from "@skein/common/io/clock";
+import { toOneLine } from "@skein/common/mask-values";
 import { type CodedResult, ok } from "@skein/common/result";
 import { killProcessGroup } from "@skein/common/system/process/kill";
 import { resolveContainerCommand } from "./container/container-command.ts";
@@ -39,7 +40,7 @@ export function skipHealthCheck(reason: string, clock: Pick<Clock, "wall">): Hea
 
 /** Keeps both ends: Node.js prints its error before the stack trace, and Python after it. */
 function summarizeOutput(output: string): string {
-  const line = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+  const line = toOneLine(output);
   if (line.length <= HEALTH_OUTPUT_BYTES_MAX) return line;
 
   const half = HEALTH_OUTPUT_BYTES_MAX / 2;

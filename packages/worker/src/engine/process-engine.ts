@@ -28,6 +28,7 @@ import { findBundleCopy } from "./bundle-copy.ts";
 import { isContainerTask } from "./container/container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
 import { hasContainerStarted, readStartError } from "./container/container-start.ts";
+import { buildCheckEvent } from "./check-event.ts";
 import { logKillReason, watchEntrypoint } from "./container/entrypoint-watch.ts";
 import { hasIgnoredSignal, STOP_SIGNAL_CHECK_MS } from "./container/ignored-signal.ts";
 import type {
@@ -47,7 +48,6 @@ import {
   toProcessInfo,
   toVolumeUser,
 } from "./engine-task.ts";
-import { skipHealthCheck } from "./health-check.ts";
 import { defaultOomScore } from "./limits/priority.ts";
 import { restrictAdoptedMounts } from "./mounts/adopted-mounts.ts";
 import { withFullDiskCause } from "./node-failure.ts";
@@ -197,8 +197,7 @@ export class ProcessEngine implements TaskEngine {
       const ran = await this.#access
         .runCheck(spec.taskId, () => this.#runCheck(spec))
         .catch((error) => fail(describeSystemError(error)));
-      const result = ran.ok ? ran.value : skipHealthCheck(ran.error, this.#clock);
-      this.#emit({ kind: "checked", taskId: spec.taskId, ...result });
+      this.#emit(buildCheckEvent(spec.taskId, ran, this.#deps, this.#clock));
     });
   }
 

@@ -1,5 +1,9 @@
-/** The last output of a failed program, to show beside the failure. Reading it never throws. */
+/**
+ * The last output of a failed program, to show beside the failure. Nobody has asked for it, so the
+ * manager masks the values of variables and secrets. Reading it never throws.
+ */
 
+import { LOG_MASKED_PARAMETER } from "@skein/common/api/log-frame";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { errorMessage } from "@skein/common/error-message";
 import type { ApiClient } from "../../api/client.ts";
@@ -44,6 +48,7 @@ async function fetchLastOutput(api: ApiClient, service: string, timeoutMs: numbe
       follow: "0",
       timestamps: "0",
       tail: String(LINES),
+      [LOG_MASKED_PARAMETER]: "1",
       ...(last && { deleted: "1" }),
     };
     for await (const line of streamLogs(api, last ?? service, { query, what, timeoutMs })) {

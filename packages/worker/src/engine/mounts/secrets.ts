@@ -50,6 +50,8 @@ const KINDS = { secret: "secrets", config: "configs" } as const;
 
 export class SecretFiles {
   readonly #options: SecretFilesOptions;
+  /** For masks. A task can replace its files, so they are not read back. */
+  readonly #values = new Map<TaskId, readonly Uint8Array[]>();
   #root: string | undefined;
 
   constructor(options: SecretFilesOptions) {
@@ -79,6 +81,8 @@ export class SecretFiles {
     if (root === undefined) return fail(NO_TMPFS);
     if (!maybeCreateSecretRoot(root))
       return fail(`cannot write secrets: ${root} belongs to another user; remove it`);
+    const values = spec.files.flatMap(({ kind, data }) => (kind === "secret" ? [data] : []));
+    this.#values.set(spec.taskId, values);
     const directory = join(root, spec.taskId);
     await fs.rm(directory, { recursive: true, force: true });
     await fs.mkdir(directory, { mode: 0o700 });
@@ -108,7 +112,13 @@ export class SecretFiles {
     return directory !== undefined && existsSync(directory) ? buildEnv(directory) : {};
   }
 
+  /** The values of a task's secrets. Empty if an earlier agent wrote them. */
+  listValues(task: TaskId): readonly string[] {
+    return (this.#values.get(task) ?? []).map((data) => new TextDecoder().decode(data));
+  }
+
   remove(task: TaskId): void {
+    this.#values.delete(task);
     if (this.#root !== undefined) rmSync(join(this.#root, task), { recursive: true, force: true });
   }
 

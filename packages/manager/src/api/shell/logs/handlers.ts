@@ -20,6 +20,7 @@ import {
   formatLogGap,
   formatLogLine,
   getStreamContentType,
+  LOG_MASKED_PARAMETER,
   LOG_ORIGIN_PARAMETER,
   type LogLine,
   type LogQuery,
@@ -50,6 +51,7 @@ import type { ApiAdmissionBudget } from "../budget.ts";
 import { type ApiHandler, linearizable } from "../handler.ts";
 import type { ApiRequest } from "../request.ts";
 import { streamAccessLog } from "./access-log.ts";
+import { createLineMask, type LogLineMask } from "./line-mask.ts";
 import { LogResponseWriter, writeCopiedLogs } from "./log-writer.ts";
 
 /** While a paused reader holds this many links to nodes, none is opened for its new tasks. */
@@ -153,6 +155,8 @@ interface Options {
   readonly tty: boolean;
   /** The details leave out what log options add, which can be values of variables. */
   readonly isOriginOnly?: boolean;
+  /** Absent: the lines are sent unchanged. */
+  readonly mask?: LogLineMask | undefined;
 }
 
 function streamLogs(backend: ApiBackend, request: ApiRequest, options: Options): Reply {
@@ -160,6 +164,7 @@ function streamLogs(backend: ApiBackend, request: ApiRequest, options: Options):
   const tty = options.tty && !isTruthyParameter(request.query.get("framed") ?? undefined);
   const isOriginOnly = isTruthyParameter(request.query.get(LOG_ORIGIN_PARAMETER) ?? undefined);
   const query = isOriginOnly ? { ...options.query, details: true } : options.query;
+  const isMasked = isTruthyParameter(request.query.get(LOG_MASKED_PARAMETER) ?? undefined);
   return {
     kind: "stream",
     contentType: tty ? RAW_STREAM_TYPE : getStreamContentType(request.apiVersion),
@@ -169,6 +174,7 @@ function streamLogs(backend: ApiBackend, request: ApiRequest, options: Options):
         query,
         tty,
         isOriginOnly,
+        mask: isMasked ? createLineMask(backend) : undefined,
       }).start(),
   };
 }
@@ -210,7 +216,7 @@ class LogStream {
   }
 
   async #writeDeleted(): Promise<void> {
-    const { query, tty, deleted } = this.#options;
+    const { query, tty, deleted, mask } = this.#options;
     for (const { nodeId, taskId, deleted: task, at } of deleted) {
       if (query.since !== undefined && at < query.since - CLOCK_SKEW_MS) continue;
       const parts = await this.#backend.logCopies?.read(asNodeId(nodeId), asTaskId(taskId));
@@ -219,7 +225,7 @@ class LogStream {
         [DELETED_TASK_ATTRIBUTE, `${task.name}@${task.nodeName}`],
       ];
       const format = (line: LogLine): Uint8Array =>
-        (tty ? formatLogLine : formatLogFrame)(line, details, query);
+        (tty ? formatLogLine : formatLogFrame)(mask?.(line, task) ?? line, details, query);
       const { lines, lostBytes } = readCopiedLines(parts ?? [], query);
       const [first] = lines;
       const note = Buffer.from(`skein: ${lostBytes} bytes of this task's output were not kept\n`);
@@ -300,10 +306,10 @@ class LogStream {
   /** A line of a task that was not requested is dropped. */
   #format(nodeId: string, line: LogLine): Uint8Array {
     const details = this.#details.get(line.taskId);
-    const isFromItsNode = this.#tasks.get(line.taskId)?.nodeId === nodeId;
-    if (details === undefined || !isFromItsNode) return new Uint8Array();
-    const { query, tty } = this.#options;
-    return tty ? formatLogLine(line, details, query) : formatLogFrame(line, details, query);
+    const task = this.#tasks.get(line.taskId);
+    if (details === undefined || task?.nodeId !== nodeId) return new Uint8Array();
+    const { query, tty, mask } = this.#options;
+    return (tty ? formatLogLine : formatLogFrame)(mask?.(line, task) ?? line, details, query);
   }
 
   #reportMissing(nodeId: string, reason: string): void {
