@@ -9,6 +9,7 @@ import {
 import { type DashboardStateChange } from "@skein/dashboard/protocol";
 import type { RawData, WebSocket } from "ws";
 import { type DashboardTokens, findAccessLevel } from "./access.ts";
+import { hideArguments } from "./hide-arguments.ts";
 import { DASHBOARD_QUEUE_BYTES_MAX } from "./limits.ts";
 import { parseAuthMessage, parseClientMessage } from "./messages.ts";
 import { BrowserConnection } from "./session.ts";
@@ -25,7 +26,7 @@ export class DashboardClients {
   readonly #tokens: DashboardTokens;
   readonly #sessions = new Set<BrowserConnection>();
   /** Sockets that have received the state, and now receive its changes. */
-  readonly #subscribers = new Set<WebSocket>();
+  readonly #subscribers = new Map<WebSocket, DashboardAccess>();
   #watch: ClusterWatch | undefined;
   #lingerTimer: NodeJS.Timeout | undefined;
 
@@ -40,7 +41,7 @@ export class DashboardClients {
       this.#watch ??= new ClusterWatch(this.#cluster, (change) => this.#broadcast(change));
       const watch = this.#watch;
       const sendMessage = (message: DashboardServerMessage) =>
-        send(socket, JSON.stringify(message));
+        send(socket, encodeMessage(message, access));
       const session = new BrowserConnection({
         watch,
         cluster: this.#cluster,
@@ -53,7 +54,7 @@ export class DashboardClients {
       void watch.ready.then(() => {
         if (!this.#sessions.has(session)) return;
         const state = watch.state();
-        this.#subscribers.add(socket);
+        this.#subscribers.set(socket, access);
         void sendMessage({ kind: "welcome", rights: access, now: Date.now(), state });
       });
     });
@@ -61,7 +62,9 @@ export class DashboardClients {
 
   async announce(message: DashboardServerMessage): Promise<void> {
     const sockets = [...this.#subscribers];
-    await Promise.all(sockets.map((socket) => send(socket, JSON.stringify(message))));
+    await Promise.all(
+      sockets.map(([socket, access]) => send(socket, encodeMessage(message, access))),
+    );
   }
 
   #remove(socket: WebSocket, session: BrowserConnection): void {
@@ -79,11 +82,12 @@ export class DashboardClients {
   }
 
   #broadcast(change: DashboardStateChange): void {
-    const text = JSON.stringify(change);
-    for (const socket of this.#subscribers) {
+    const texts: Partial<Record<DashboardAccess, string>> = {};
+    for (const [socket, access] of this.#subscribers) {
+      texts[access] ??= encodeMessage(change, access);
       // The page reconnects and loads the state, which is smaller than its backlog.
       if (socket.bufferedAmount > DASHBOARD_QUEUE_BYTES_MAX) socket.terminate();
-      else void send(socket, text);
+      else void send(socket, texts[access]);
     }
   }
 }
@@ -122,6 +126,10 @@ export function onClientMessage(
       return socket.close(DASHBOARD_CLOSE_CODES.message, "invalid message");
     handle(message);
   });
+}
+
+function encodeMessage(message: DashboardServerMessage, access: DashboardAccess): string {
+  return JSON.stringify(access === "full" ? message : hideArguments(message));
 }
 
 function send(socket: WebSocket, text: string): Promise<void> {

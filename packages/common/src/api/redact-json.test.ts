@@ -12,14 +12,21 @@ function redact(text: string, size = 7): string {
   return Buffer.concat(parts).toString();
 }
 
-function redactParsed(value: unknown, how = "none"): unknown {
+function redactParsed(value: unknown, how = "none", parent = ""): unknown {
   if (typeof value === "string") {
+    if (how === "arguments") return value.replace(/[ ="\\\n].*/s, "");
     return how === "none" ? value : how === "all" ? "" : value.replace(/=.*/s, "=");
   }
-  if (Array.isArray(value)) return value.map((item) => redactParsed(item, how));
+  if (Array.isArray(value)) {
+    const program = how === "arguments" ? value.findIndex((item) => typeof item === "string") : -1;
+    return value.map((item, at) => {
+      return redactParsed(item, program >= 0 && at > program ? "all" : how, parent);
+    });
+  }
   if (typeof value !== "object" || value === null) return value;
   const members = Object.entries(value).map(([key, item]) => {
-    return [key, redactParsed(item, how === "all" ? how : (REDACTED_MEMBERS.get(key) ?? how))];
+    const own = REDACTED_MEMBERS.get(`${parent}.${key}`) ?? REDACTED_MEMBERS.get(key);
+    return [key, redactParsed(item, how === "all" ? how : (own ?? how), key)];
   });
   return Object.fromEntries(members);
 }
@@ -33,9 +40,22 @@ describe("redacting JSON", () => {
     );
   });
 
+  it("keeps only the program of a command", () => {
+    const spec = { Command: ["sh", "-c"], Args: ["pw"], Healthcheck: { Test: ["CMD", "pw"] } };
+    const others = [{ Command: "redis pw" }, { State: { Error: "pw" } }];
+    const kept = { Error: "down", recovery: [{ command: "skein volume promote data" }] };
+    expect(JSON.parse(redact(JSON.stringify([spec, ...others, kept])))).to.deep.equal([
+      { Command: ["sh", ""], Args: [""], Healthcheck: { Test: ["", ""] } },
+      { Command: "redis" },
+      { State: { Error: "" } },
+      kept,
+    ]);
+  });
+
   it("agrees with a walk over the parsed value, wherever the bytes are split", () => {
-    const text = fc.string({ unit: fc.constantFrom(...'a="\\{}[],:é\n') });
-    const key = fc.oneof(text, fc.constantFrom(...REDACTED_MEMBERS.keys()));
+    const text = fc.string({ unit: fc.constantFrom(...'a ="\\{}[],:é\n') });
+    const names = [...REDACTED_MEMBERS.keys()].flatMap((name) => name.split("."));
+    const key = fc.oneof(text, fc.constantFrom(...names));
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },

@@ -78,7 +78,7 @@ function formatCommand(service: ApiService): string {
   const args = [...Command, ...Args];
   const image = parsePinnedImage(Image);
   if (image !== undefined) args.unshift(image.name);
-  const text = args.join(" ").replaceAll(/\s+/g, " ");
+  const text = args.join(" ").replaceAll(/\s+/g, " ").trim();
   return text.length > COMMAND_LETTERS_MAX ? `${text.slice(0, COMMAND_LETTERS_MAX - 1)}…` : text;
 }
 
