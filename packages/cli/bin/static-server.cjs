@@ -22,7 +22,8 @@ async function serve({ method, url }, response) {
   const wanted = decodeURIComponent(target).replace(/\/$/, "/index.html");
   const file = path.relative(".", await fs.promises.realpath(`./${wanted}`));
   // This covers dotfiles and "..", in the request and at the end of a link.
-  if (`/${wanted}/${file}`.includes("/.")) throw new Error("hidden");
+  const isHidden = (name) => `/${name}`.replace(/^\/+\.well-known\//, "/").includes("/.");
+  if (isHidden(wanted) || isHidden(file)) throw new Error("hidden");
 
   const stats = await fs.promises.stat(file);
   if (stats.isDirectory()) {

@@ -15,6 +15,7 @@ import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize, plural } from "../../output/text.ts";
 import { listBundleFiles } from "../../stack/project-paths/contents.ts";
+import { isStaticServer } from "../../stack/project-paths/site-files.ts";
 import { unwrapResponse } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 
@@ -25,6 +26,8 @@ export interface BundlePushOptions {
   readonly entries?: readonly BundleEntry[];
   /** The user's directory, of which `directory` is a built copy. Warnings name it. */
   readonly original?: string | undefined;
+  /** What will run in it. If that is the static server, private files are left out. */
+  readonly command?: readonly string[];
   readonly quiet?: boolean;
   /** If false, the bundle is removed with the last service that uses it. */
   readonly isPersistent?: boolean;
@@ -54,7 +57,8 @@ export async function pushBundle(
   try {
     const warn = (text: string): void =>
       printNotice(text.replaceAll(directory, () => options.original ?? directory));
-    const entries = options.entries ?? listBundleFiles(directory, warn);
+    const isSite = isStaticServer(options.command ?? []);
+    const entries = options.entries ?? listBundleFiles(directory, warn, isSite);
     progress.update(`Packing ${root}`);
     const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, entries);
     const { digest, bytes } = await digestArchive(pack());

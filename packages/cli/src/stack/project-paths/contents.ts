@@ -22,6 +22,7 @@ import {
   PATH_VOLUME_BYTES_MAX,
 } from "./limits.ts";
 import { scanPath } from "./scan.ts";
+import { findPrivateFiles, isPrivateFile } from "./site-files.ts";
 import { findSubpath } from "./uses.ts";
 
 export interface PlannedPath extends DecidedPath {
@@ -213,22 +214,52 @@ export function warnOfEnvironments(key: string, environments: readonly string[] 
   );
 }
 
+/** Data files. A page or a picture is often named after what it is about. */
+const DATA_FILE_NAME = /\.(?:json|ya?ml|toml|ini|conf|txt|csv)$|(?:^|\/)[^./]+$/;
+
+/** Names what a site leaves out, and what it serves although the name suggests secrets. */
+function describeSite(
+  key: string,
+  left: ReadonlyMap<string, string>,
+  served: readonly PathEntry[],
+): readonly string[] {
+  const lines = [...left].map(([path, reason]) => `\n  ${nameEntry(key, path)} (${reason})`);
+  const doubtful = served
+    .filter(({ path }) => DATA_FILE_NAME.test(path) && !`/${path}`.includes("/."))
+    .filter(isSecretEntry)
+    .map(({ path }) => nameEntry(key, path))
+    .join(", ");
+  const warning = `Warning: ${doubtful} may hold secrets, and will be served to every visitor`;
+  return [
+    ...(lines.length > 0 ? [`The site leaves out:${lines.join("")}`] : []),
+    ...(doubtful === "" ? [] : [`${warning}\n${suggestIgnoreFile(key)}`]),
+  ];
+}
+
 /**
  * Lists the files of `--bundle`, or throws why they cannot be sent. Unlike a stack, it sends key
- * files as they are, because a program may read them from its bundle.
+ * files as they are, because a program may read them from its bundle. A static site has none.
  */
-export function listBundleFiles(key: string, warn: (text: string) => void): readonly BundleEntry[] {
-  const { entries, environments, isTruncated } = scanPath(posix.resolve(key), { isBundle: true });
+export function listBundleFiles(
+  key: string,
+  warn: (text: string) => void,
+  isSite = false,
+): readonly BundleEntry[] {
+  const root = posix.resolve(key);
+  const scan = scanPath(root, { isBundle: true, skipsHash: true });
+  const left = findPrivateFiles(root, isSite && !scan.isTruncated ? scan.entries : []);
+  const entries = scan.entries.filter(({ path }) => !isPrivateFile(left, path));
   const sent = entries.flatMap((entry) => {
     if (entry.kind !== "special") return { ...entry, isKey: false };
     warn(`Skipping ${entry.path}: not a file, directory or link`);
     return [];
   });
-  const problem = isTruncated
+  const problem = scan.isTruncated
     ? `${key} is too large for a bundle`
     : (checkEntries(key, sent) ?? checkBundle(key, sent));
   if (problem !== undefined) throw new Error(`${problem}\n${suggestIgnoreFile(key)}`);
-  warnOfEnvironments(key, environments).forEach(warn);
-  warnOfKeyFiles(key, entries, suggestSecret(key)).forEach(warn);
+  warnOfEnvironments(key, scan.environments).forEach(warn);
+  if (isSite) describeSite(key, left, entries).forEach(warn);
+  else warnOfKeyFiles(key, entries, suggestSecret(key)).forEach(warn);
   return toBundleEntries(sent, "");
 }
