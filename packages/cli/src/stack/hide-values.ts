@@ -1,6 +1,7 @@
 /** Hides the values in a revision's Compose file that may be passwords, and keeps their names. */
 import type { StackResponse } from "@skein/common/api/skein-responses";
 import { PATH_RECORD_KEY } from "@skein/common/compose/path-record";
+import { withoutSourceRecord } from "@skein/common/compose/source-record";
 import { isList, isMap, scalarText, type YamlTree } from "@skein/common/compose/tree";
 
 const SERVICE_KEYS =
@@ -23,8 +24,8 @@ type Revision = StackResponse["Revisions"][number];
 /** A hidden value reads "(changed)" if `earlier` has another one in its place. */
 export function withHiddenCompose(revision: Revision, earlier?: Revision): Revision {
   // The casts are safe: parsed JSON holds only maps, lists and scalars.
-  const Compose = hide(revision.Compose as YamlTree, earlier?.Compose as YamlTree | undefined, "");
-  return { ...revision, Compose };
+  const tree = withoutSourceRecord(revision.Compose as YamlTree);
+  return { ...revision, Compose: hide(tree, earlier?.Compose as YamlTree | undefined, "") };
 }
 
 function hide(found: YamlTree, foundEarlier: YamlTree | undefined, path: string): YamlTree {

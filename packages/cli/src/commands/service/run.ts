@@ -169,7 +169,8 @@ async function start(line: RunLine, flags: RunFlags): Promise<Started> {
   const api = await connectApi(flags, what);
   if (flags.build === undefined) {
     const original = flags.project?.directory;
-    const { image } = await pushBundle(api, { ...flags, name, directory, original }, what);
+    const bundle = { ...flags, name, directory, original, command: line.command };
+    const { image } = await pushBundle(api, bundle, what);
     return createOrUpdate(image, line, flags);
   }
   const build = {

@@ -22,7 +22,7 @@ import {
 } from "../shared/requests.ts";
 import { CommandError, print, printJson, printJsonText, printNotice } from "../shared/target.ts";
 import { sendRollback } from "../shared/undo-rollback.ts";
-import { printSpecChanges } from "./changes.ts";
+import { printSpecChanges, withHiddenValues } from "./changes.ts";
 import type { ServiceCommandFlags, WrittenService } from "./finish.ts";
 import {
   BUNDLE_OPTION,
@@ -257,7 +257,7 @@ async function history(name: string, flags: ServiceCommandFlags): Promise<void> 
   const what = `show the history of service ${name}`;
   const api = await connectApi(flags, what);
   const versions = await callRoute(api, "GET /skein/v1/history/{id}", what, { id: name });
-  if (flags.json === true) return printJson(versions);
+  if (flags.json === true) return printJson(versions.map(withHiddenValues));
   for (const version of versions) {
     const { until } = version;
     const when = until === undefined ? "current" : `until ${until.slice(0, 19).replace("T", " ")}`;
@@ -331,7 +331,7 @@ async function pushServiceBundle(
 ): Promise<{ readonly image?: string }> {
   if (flags.bundle === undefined) return {};
   const service = await callRoute(api, "GET /services/{id}", what, { id: name });
-  const image = service.Spec.TaskTemplate?.ContainerSpec?.Image ?? "";
+  const { Image: image = "", Args: command = [] } = service.Spec.TaskTemplate?.ContainerSpec ?? {};
   const bundle = parseBundleReference(image)?.name ?? getServiceName(service);
-  return pushBundle(api, { ...flags, name: bundle, directory: flags.bundle }, what);
+  return pushBundle(api, { ...flags, name: bundle, directory: flags.bundle, command }, what);
 }

@@ -2,14 +2,13 @@
 
 import type { StackResponse } from "@skein/common/api/skein-responses";
 import { escapeDollars } from "@skein/common/compose/interpolate";
-import { withoutSourceRecord } from "@skein/common/compose/source-record";
-import type { YamlTree } from "@skein/common/compose/tree";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
 import { Option } from "commander";
 import { stringify } from "yaml";
 import { formatAge } from "../../output/age.ts";
 import { diffLines } from "../../stack/diff.ts";
+import { withHiddenCompose } from "../../stack/hide-values.ts";
 import { loadStack } from "../../stack/load.ts";
 import { formatOutcome } from "../../stack/outcome.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
@@ -201,7 +200,7 @@ async function fetchRevisions(name: string, flags: GlobalFlags): Promise<readonl
 
 async function history(name: string, flags: GlobalFlags): Promise<void> {
   const revisions = await fetchRevisions(name, flags);
-  if (flags.json === true) return printJson(revisions);
+  if (flags.json === true) return printJson(revisions.map((one) => withHiddenCompose(one)));
   const rows = revisions
     .toReversed()
     .map((revision) => [
@@ -235,21 +234,17 @@ async function diff(
   };
   const older = find(from, -2);
   const newer = find(to, -1);
+  const shown = { From: withHiddenCompose(older), To: withHiddenCompose(newer, older) };
   const changed = [
-    ...diffLines(formatRevision(older), formatRevision(newer)),
+    ...diffLines(stringify(shown.From.Compose), stringify(shown.To.Compose)),
     ...listChangedFiles(older, newer),
     ...diffPathRecords(readRevisionPaths(older), readRevisionPaths(newer)),
   ];
-  if (flags.json === true) return printJson({ From: older, To: newer, Lines: changed });
+  if (flags.json === true) return printJson({ ...shown, Lines: changed });
   for (const line of changed) {
     if (line.startsWith("+")) print(colours.green(line));
     else print(line.startsWith("-") ? colours.red(line) : line);
   }
-}
-
-function formatRevision({ Compose }: Revision): string {
-  // The cast is safe: parsed JSON holds only maps, lists and scalars.
-  return stringify(withoutSourceRecord(Compose as YamlTree));
 }
 
 /** The command works in any directory, so a project that was not named may fail to load. */
