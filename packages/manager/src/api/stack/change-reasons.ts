@@ -3,6 +3,7 @@
  * setting may hold a password. So they show no values, except images and numbers of replicas.
  */
 import type { SpecChange } from "@skein/common/api/skein-responses";
+import { listChangedItems, nameChange } from "@skein/common/api/spec-changes";
 import { STACK_IMAGE_LABEL } from "@skein/common/compose/engine-spec";
 import { shortDigest } from "@skein/common/image/catalog";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
@@ -26,8 +27,6 @@ const ITEM_NOUNS: Readonly<Record<string, string>> = {
   Mounts: "mount",
 };
 
-type Item = string | { readonly Target?: string; readonly File?: { readonly Name?: string } };
-
 /** For a service that the deployment writes. */
 export function listChangeReasons(found: Service, spec: ServiceSpec): readonly string[] {
   if (isDeepEqual(found.spec, spec)) {
@@ -41,18 +40,19 @@ export function listChangeReasons(found: Service, spec: ServiceSpec): readonly s
   return reasons.length > 0 ? [...new Set(reasons)] : ["its defaults or platforms changed"];
 }
 
-function describeChange({ path, before, after }: SpecChange): readonly string[] {
+function describeChange(change: SpecChange): readonly string[] {
+  const { path, before, after } = change;
   const [field = "", ...rest] = path
     .replace(/^TaskTemplate\.(ContainerSpec\.)?|^EndpointSpec\.(?=Ports)/, "")
     .split(".");
   if (field === "Image" && before && after) {
     return [describeImage(JSON.parse(before), JSON.parse(after))];
   }
-  if (field === "Labels") return [`label ${rest.join(".")} ${chooseVerb(before, after)}`];
+  if (field === "Labels") return [`label ${rest.join(".")} ${nameChange(before, after)}`];
   if (rest[1] === "Replicas") return [`replicas changed from ${before} to ${after}`];
 
   const noun = ITEM_NOUNS[field];
-  const items = noun ? diffItems(before, after).map((item) => `${noun} ${item}`) : [];
+  const items = noun ? listChangedItems(change).map((item) => `${noun} ${item}`) : [];
   const key = COMPOSE_KEYS[field] ?? field.replaceAll(/(?<=[a-z])(?=[A-Z])/g, "_").toLowerCase();
   return items.length > 0 ? items : [`${key} changed`];
 }
@@ -63,27 +63,4 @@ function describeImage(before: string, after: string): string {
   return name === oldName
     ? `image ${name} moved from ${shortDigest(oldDigest)} to ${shortDigest(digest)}`
     : `image changed from ${oldName} to ${name}`;
-}
-
-function diffItems(before = "[]", after = "[]"): readonly string[] {
-  const [old, now] = [indexItems(before), indexItems(after)];
-  return [...new Set([...old.keys(), ...now.keys()])]
-    .filter((name) => !isDeepEqual(old.get(name), now.get(name)))
-    .map((name) => `${name} ${chooseVerb(old.get(name), now.get(name))}`);
-}
-
-/** By the variable's name, or by the path in the task. */
-function indexItems(json: string): ReadonlyMap<string | undefined, Item> {
-  const items: readonly Item[] = JSON.parse(json) ?? [];
-  return new Map(
-    items.map((item) => [
-      typeof item === "string" ? item.split("=")[0] : (item.Target ?? item.File?.Name),
-      item,
-    ]),
-  );
-}
-
-function chooseVerb(before: unknown, after: unknown): string {
-  if (before === undefined) return "added";
-  return after === undefined ? "removed" : "changed";
 }
