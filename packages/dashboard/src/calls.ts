@@ -201,7 +201,7 @@ export interface DashboardCalls {
 }
 
 /** These need full access. The others are allowed with any token. */
-export const FULL_ACCESS_CALLS: readonly (keyof DashboardCalls)[] = [
+export const FULL_ACCESS_CALLS = [
   "scale",
   "rollback",
   "rollbackStack",
@@ -222,7 +222,7 @@ export const FULL_ACCESS_CALLS: readonly (keyof DashboardCalls)[] = [
   "cutWorkers",
   "heal",
   "terminal",
-];
+] as const satisfies readonly (keyof DashboardCalls)[];
 
 export interface EquivalentCommand {
   /** The equivalent command: "skein kill manager-2". */

@@ -53,7 +53,7 @@ export class BrowserConnection {
 
   async #dispatch(request: DashboardRequest): Promise<unknown> {
     const { access } = this.#options;
-    if (access !== "full" && FULL_ACCESS_CALLS.includes(request.do)) {
+    if (access !== "full" && FULL_ACCESS_CALLS.some((name) => name === request.do)) {
       throw new CommandError("Cannot do that: this link is read-only\nRun: skein dashboard");
     }
     if (request.do === "logs" || request.do === "terminal") return this.#stream(request);
