@@ -3,8 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { textAt } from "@skein/cli/api/json-path";
-import { must } from "@skein/common/assert";
-import { buildRelease, RELEASES } from "../../test/support/last-release.ts";
+import { buildRelease, LAST_RELEASE } from "../../test/support/last-release.ts";
 import { REPOSITORY } from "../../test/support/local-cluster.ts";
 import { BENCH_CGROUP } from "./isolation.ts";
 import { callDockerApi, type Engine } from "./orchestrator.ts";
@@ -30,7 +29,7 @@ export const SKEIN_ENGINE = createSkeinEngine(SKEIN_ROOT);
 /** Returns a built checkout of the last release. It goes with the temporary directory. */
 export function prepareBaseline(): string {
   const given = process.env["SKEIN_BENCH_BASELINE"];
-  return given ?? buildRelease(must(RELEASES.at(-1), "a release")).root;
+  return given ?? buildRelease(LAST_RELEASE).root;
 }
 
 export function createSkeinEngine(root: string): Engine {

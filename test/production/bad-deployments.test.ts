@@ -7,7 +7,6 @@ import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import type { ApiTask } from "@skein/common/api/objects";
 import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
-import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BAD_RELEASES, FAULTY_APP, getLoad, type Release } from "../support/bad-releases.ts";
@@ -15,8 +14,8 @@ import {
   type BuiltRelease,
   buildRelease,
   hasRelease,
+  LAST_RELEASE,
   needRelease,
-  RELEASES,
 } from "../support/last-release.ts";
 import { pause } from "../support/wait.ts";
 import * as materials from "./materials.ts";
@@ -24,7 +23,6 @@ import { ALL, DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
 
 const CERTIFICATE_SECONDS = 86_400;
 const CLIENT_TIMEOUT_MS = 8000;
-const LAST_RELEASE = must(RELEASES.at(-1), "a release");
 
 describe("a deployment in production", function () {
   this.timeout(3 * DEADLINE_MS);

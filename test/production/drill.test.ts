@@ -6,16 +6,19 @@
  * `SKEIN_DRILL_SEED` selects other steps. `SKEIN_DRILL_STEPS=reboot:1,power-cut:2` runs only these,
  * on this version.
  */
-import { must } from "@skein/common/assert";
 import { skip } from "@skein/common/system/skip.testing";
-import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  hasRelease,
+  LAST_RELEASE,
+} from "../support/last-release.ts";
 import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";
 import { Drill } from "./drill/drill.ts";
 import { CHOSEN_STEPS, DRILL_SEED } from "./drill/plan.ts";
 import { DEADLINE_MS, Site, useSite } from "./site.ts";
 
 const SECONDS = Number(process.env["SKEIN_DRILL_SECONDS"] ?? 300);
-const LAST_RELEASE = must(RELEASES.at(-1), "a release");
 /** A certificate is renewed a few times in an hour, and outlasts every step. */
 const CERTIFICATE_SECONDS = 900;
 

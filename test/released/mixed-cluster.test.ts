@@ -3,7 +3,7 @@
  * are built from the repository's history. The full tier has the newest, the long tier the others.
  *
  * No request may fail, and no task may be replaced. In each mix of versions a service is updated,
- * and the managers' digests must agree. The command version must rise only after the last manager.
+ * and the managers' digests must agree. A new command version begins only after the last manager.
  * Add each new release to test/support/last-release.ts.
  */
 

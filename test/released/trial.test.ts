@@ -1,5 +1,5 @@
 /**
- * A deployment is on trial while the leadership passes between the last release and this checkout.
+ * A deployment is on trial while the leadership passes between a release and this checkout.
  * A leader that stops hands over to a follower, so the followers' version decides who is next.
  * The bad version fails only after that, so its verdict is the new leader's.
  */
@@ -15,13 +15,19 @@ import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { failures, Load, send } from "../failures/support/load.ts";
 import { findFreePort } from "../support/free-port.ts";
-import { type BuiltRelease, buildRelease, needRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  LAST_RELEASE,
+  needRelease,
+  RELEASE_0_15,
+  type Release,
+} from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { waitForRoutes } from "../support/routes.ts";
 import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 120_000;
-const RELEASE = must(RELEASES.at(-1), "the last release");
 const CHECKOUT = findPackageRoot();
 const PASSPHRASE = "a passphrase for a test";
 const REPLICAS = 2;
@@ -45,18 +51,25 @@ interface Handover {
 
 describe("a deployment on trial during an upgrade", function () {
   this.timeout(300_000);
+
+  describe("from the last release", () => describeHandovers(LAST_RELEASE));
+  // Command version 17 judges a deployment differently, and begins in the middle of this one.
+  describe("from 0.15.0, which raises the command version", () => describeHandovers(RELEASE_0_15));
+});
+
+function describeHandovers(release: Release): void {
   let built: BuiltRelease;
 
-  before("the last release (needs the repository's history)", function build() {
-    needRelease(this, RELEASE);
-    built = buildRelease(RELEASE);
+  before("the release (needs the repository's history)", function build() {
+    needRelease(this, release);
+    built = buildRelease(release);
   });
   after(() => built?.remove());
 
   for (const quality of ["good", "bad"] as const) {
     describe(quality === "good" ? "goes live" : "is rolled back", function () {
       this.bail(true);
-      const mixed = { quality, commandVersion: RELEASE.commandVersion };
+      const mixed = { quality, commandVersion: release.commandVersion };
       let cluster: TrialCluster;
 
       before(async () => {
@@ -78,14 +91,14 @@ describe("a deployment on trial during an upgrade", function () {
         await cluster.deployAcross({ ...mixed, returnsAs: CHECKOUT, commandOn: "follower" });
       });
 
-      it("if the command version rises, and the command's own node is upgraded", async () => {
+      it("if the last old manager, which runs the command, is upgraded", async () => {
         await cluster.restartFollowers(CHECKOUT);
         const upgraded = { quality, commandVersion: COMMAND_VERSION };
         await cluster.deployAcross({ ...upgraded, returnsAs: CHECKOUT, commandOn: "leader" });
       });
     });
   }
-});
+}
 
 /** Three managers, and a stack with one published service. */
 class TrialCluster {

@@ -12,6 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { must } from "@skein/common/assert";
 import { skip } from "@skein/common/system/skip.testing";
 
 const REPOSITORY = fileURLToPath(new URL("../..", import.meta.url));
@@ -63,6 +64,8 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_15,
   RELEASE_0_16,
 ];
+/** This checkout has its command version, or the next one. */
+export const LAST_RELEASE = must(RELEASES.at(-1), "a release");
 
 export interface BuiltRelease {
   /** A built checkout. */
