@@ -122,7 +122,6 @@ const ONLY_LONG = [
   "test/failures/root-rotation.test.ts", // test/hosts/five-hosts.test.ts
   "test/failures/slow.test.ts", // test/cli/dashboard.test.ts, test/failures/timeouts.test.ts
   "test/failures/stack-volumes.test.ts", // sets/removal.test.ts, and reference/stacks.md
-  "test/failures/upgrade.test.ts", // test/released
   "test/failures/volume-retired.test.ts", // test/failures/volume-commands.test.ts
   "test/failures/volume-standby.test.ts", // test/failures/volume-commands.test.ts
   "test/hosts/fixed-port-on-mac.test.ts", // test/hosts/one-address.test.ts, port-hint.test.ts
