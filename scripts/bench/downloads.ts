@@ -1,6 +1,7 @@
 /** Downloads that enter at one node, from an app on another. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { must } from "@skein/common/assert";
@@ -58,7 +59,9 @@ export async function benchDownloads(rounds: number): Promise<void> {
 
 export async function benchFarDownload(rounds: number): Promise<void> {
   const ending = new AbortController();
-  await withSites([SKEIN, { ...SKEIN, root: prepareBaseline() }], async (sites) => {
+  const root = prepareBaseline();
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  await withSites([SKEIN, { ...SKEIN, root }], async (sites) => {
     for (const { hosts, front, back } of sites) {
       await degradePath(hosts, [front.at, back.at], 0, ending.signal);
     }
@@ -73,7 +76,7 @@ export async function benchFarDownload(rounds: number): Promise<void> {
     ending.abort();
 
     const about = { bench: "download-far", case: "One download", ...RATE };
-    reportSamples(about, ours, { name: "last release", values: old });
+    reportSamples(about, ours, { name: `Skein ${version}`, values: old });
     reportSamples(about, ours, { name: "plain download", values: [plain] });
   });
 }
