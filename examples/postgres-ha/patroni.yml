@@ -17,6 +17,9 @@ bootstrap:
     # A commit waits for a standby, even if there is none. No other standby is promoted.
     synchronous_mode: true
     synchronous_mode_strict: true
+    # That standby has every commit, however far it is behind a large write that has not committed.
+    # With the default of 1 MiB, it would refuse to take over.
+    maximum_lag_on_failover: 1000000000000000
     # Without etcd, the primary goes on while it reaches both standbys.
     failsafe_mode: true
     postgresql:

@@ -19,7 +19,7 @@ import { parseExperiment } from "@skein/cli/dashboard/experiment-file";
 import { bundleId } from "@skein/common/ids";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
-import { parseDocument } from "yaml";
+import { parse, parseDocument } from "yaml";
 
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -141,4 +141,14 @@ describe("the manual's YAML blocks", function () {
       }
     });
   }
+});
+
+// test/production/postgres-ha.test.ts shows the effects, in the long tier.
+describe("the settings of examples/postgres-ha", () => {
+  it("promote the synchronous standby at any lag, and no other standby", () => {
+    const { dcs } = parse(readFileSync("examples/postgres-ha/patroni.yml", "utf8")).bootstrap;
+    expect(dcs.maximum_lag_on_failover).to.be.at.least(1e15);
+    // Without these, that limit would let a standby take over that lacks commits.
+    expect(dcs).to.include({ synchronous_mode: true, synchronous_mode_strict: true });
+  });
 });

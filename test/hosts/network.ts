@@ -137,6 +137,22 @@ export class BridgedHosts {
     await ip(`link set ${this.#cable(at)} ${state}`);
   }
 
+  /** Limits what the host sends, until `reset` or `removeRateLimit`. */
+  async limitRate(at: number, megabits: number): Promise<void> {
+    await this.#runTc(
+      at,
+      `qdisc add dev eth0 root tbf rate ${megabits}mbit burst 256k latency 20ms`,
+    );
+  }
+
+  async removeRateLimit(at: number): Promise<void> {
+    await this.#runTc(at, "qdisc delete dev eth0 root");
+  }
+
+  #runTc(at: number, line: string): Promise<unknown> {
+    return exec("tc", ["-n", this.#space(at), ...line.split(" ")]);
+  }
+
   /** Silently drops all packets between the two groups, until `heal`. Both still reach the rest. */
   async partition(some: readonly number[], others: readonly number[]): Promise<void> {
     for (const at of [...some, ...others]) {

@@ -30,15 +30,40 @@ const OUTAGE_MS_MAX = 45_000;
 const CERTIFICATE_SECONDS = 3600;
 /** Patroni's lease lasts 20 s. A former primary that took it back would have done so by then. */
 const AFTER_HEALING_MS = 20_000;
+/** Patroni looks for a primary every 2 s. A standby that took over would have done so by then. */
+const ELECTION_MS = 10_000;
 /** The proportional set size of the database's programs on a server, in KiB. */
 const MEASURE_MEMORY = `for pid in $(pgrep -x 'postgres|patroni|etcd|haproxy'); do
   cat /proc/$pid/smaps_rollup || true
 done | awk '/^Pss:/ { sum += $2 } END { print sum }'`;
 
+const SLOW_LINK_MEGABITS = 100;
+/** About 170 MB of log, in a transaction that stays open. */
+const LARGE_WRITE = `BEGIN;
+  CREATE TABLE imported AS SELECT n, repeat('x', 500) FROM generate_series(1, 300000) n;
+  SELECT pg_sleep(600)`;
+/**
+ * Commits wait for the other standby. If it had more of that write than the new primary, pg_rewind
+ * first copies the table and the log to it: up to 340 MB on the slow link.
+ */
+const REWIND_MS = 28_000;
+/** Far above Patroni's default limit of 1 MiB, even if the figure is a few seconds old. */
+const LAG_MEGABYTES_MIN = 50;
+/** Of these, `app` may create only pgcrypto and cube. earthdistance needs cube. */
+const SHOP = `CREATE SCHEMA stats;
+  CREATE EXTENSION pg_stat_statements SCHEMA stats;
+  CREATE EXTENSION pgcrypto;
+  CREATE EXTENSION earthdistance CASCADE;
+  CREATE EXTENSION units;
+  INSERT INTO units (name) VALUES ('metre');
+  CREATE TABLE ledger (n integer, salt bytea DEFAULT gen_random_bytes(4));
+  INSERT INTO ledger VALUES (0)`;
+
 interface Member {
   readonly Member: string;
   readonly Role: string;
   readonly State: string;
+  readonly "Lag in MB"?: number | string;
 }
 
 describe("examples/postgres-ha", function () {
@@ -73,7 +98,37 @@ describe("examples/postgres-ha", function () {
   }
 
   async function readMembers(): Promise<readonly Member[]> {
-    return JSON.parse(await laptop(`${listMembers} --format json`));
+    // It logs each etcd member that it cannot reach.
+    return JSON.parse(await laptop(`${listMembers} --format json 2>/dev/null`));
+  }
+
+  async function findMember(role: string): Promise<Member> {
+    const members = await readMembers();
+    return must(
+      members.find(({ Role }) => Role === role),
+      role,
+    );
+  }
+
+  /** Runs statements on the primary as the superuser, and returns the lines of their result. */
+  async function query(sql: string, database = "app"): Promise<readonly string[]> {
+    const psql = `env PGPASSWORD=sesame psql -h db -qAt -c "${sql}" ${database}`;
+    return (await laptop(`skein exec shop_pg ${psql}`)).trim().split("\n");
+  }
+
+  async function expectExtensionsAndOwners(): Promise<void> {
+    const owners = await query(`SELECT extname, extowner::regrole FROM pg_extension
+      UNION SELECT tablename, tableowner::regrole FROM pg_tables WHERE schemaname = 'public'
+      UNION SELECT nspname, nspowner::regrole FROM pg_namespace WHERE nspname = 'stats'`);
+    expect(owners).to.have.members([
+      ...["ledger", "stats", "pgcrypto", "cube"].map((name) => `${name}|app`),
+      ...["plpgsql", "pg_stat_statements", "earthdistance", "units"].map(
+        (name) => `${name}|postgres`,
+      ),
+    ]);
+    expect(await query("SELECT name, is_called FROM units, units_id_seq")).to.deep.equal([
+      "metre|t",
+    ]);
   }
 
   /** Waits until any member may fail, and returns the primary's server. */
@@ -152,15 +207,16 @@ describe("examples/postgres-ha", function () {
     expect(await listReaching("shop_db", "pg-1", 8008)).to.deep.equal(["shop_db", "shop_pg"]);
   });
 
-  it("moves a database in", async () => {
+  it("moves a database in, with its extensions", async () => {
     // The database `shop` stands in for that of the production page.
     const [dump = "", restore] = readGuide("Move a database in");
-    await laptop(`skein exec shop_pg sh -ec 'export PGPASSWORD=sesame PGHOST=db; createdb shop
-      psql -c "CREATE TABLE ledger (n integer); INSERT INTO ledger VALUES (0)" shop'`);
+    await query("CREATE DATABASE shop");
+    await query(SHOP, "shop");
     const command = must(/.*pg_dump.*/.exec(dump)?.[0], "the guide's dump");
     await laptop(command.replace("shop_db", "shop_pg"));
     await laptop(restore);
     expect(await clients.send(1, "GET", "/rows")).to.equal("0");
+    await expectExtensionsAndOwners();
 
     clients.start();
     await clients.waitForWrites();
@@ -223,6 +279,65 @@ describe("examples/postgres-ha", function () {
     await expectFailover("deployment and return", sinceMs, lost);
   });
 
+  it("fails over during a large write on slow links", async () => {
+    const primary = await waitForMembers();
+    for (const at of ALL) await site.hosts.limitRate(at, SLOW_LINK_MEGABITS);
+    const writing = query(LARGE_WRITE).catch(String);
+    await poll("the synchronous standby is far behind", async () => {
+      const standby = await findMember("Sync Standby");
+      return Number(standby["Lag in MB"]) >= LAG_MEGABYTES_MIN;
+    });
+
+    const sinceMs = performance.now();
+    await primary.cutPower();
+    await clients.expectAllRows(listOthers(primary)[0]);
+    const failoverMs = performance.now() - sinceMs;
+    console.log(`      large write: a new primary after ${(failoverMs / 1000).toFixed(1)} s`);
+    expect(failoverMs).to.be.below(OUTAGE_MS_MAX);
+    const outageMs = await checkRows("large write", sinceMs, listOthers(primary));
+    expect(outageMs).to.be.below(OUTAGE_MS_MAX + REWIND_MS);
+
+    for (const at of listOthers(primary)) await site.hosts.removeRateLimit(at);
+    await primary.boot();
+    await writing;
+    await waitForMembers();
+  });
+
+  it("promotes a standby that is not synchronous only by command", async () => {
+    const primary = await waitForMembers();
+    const standbys = (await readMembers()).filter(({ Role }) => Role !== "Leader");
+    const signalReceivers = async (signal: string) => {
+      const receiver = `$(psql -At -c "SELECT pid FROM pg_stat_wal_receiver")`;
+      for (const { Member } of standbys) {
+        const task = Member.replace("pg-", "shop_pg.");
+        await laptop(`skein exec ${task} sh -c 'kill -${signal} ${receiver}'`);
+      }
+    };
+
+    // Without new rows, either standby has them all.
+    await clients.stop();
+    await signalReceivers("STOP");
+    await poll("the primary gives up on both standbys", async () => {
+      const record = await laptop("skein exec shop_etcd etcdctl get /service/db/sync");
+      return record.includes('"sync_standby":null');
+    });
+    await primary.cutPower();
+    await signalReceivers("CONT");
+
+    const listRoles = async () => (await readMembers()).map(({ Role }) => Role).join();
+    await poll("the primary's lease ends", async () => !(await listRoles()).includes("Leader"));
+    await pause(ELECTION_MS);
+    expect(await listRoles()).to.equal("Replica,Replica");
+
+    const [promote = ""] = readGuide("If no member takes over");
+    await laptop(promote.replace("pg-1", `${standbys[0]?.Member}`));
+    clients.start();
+    await clients.waitForWrites(listOthers(primary));
+    await primary.boot();
+    await waitForMembers();
+    await clients.expectAllRows();
+  });
+
   it("returns after all servers reboot", async () => {
     const sinceMs = performance.now();
     await Promise.all(site.servers.map((server) => server.reboot()));
@@ -258,9 +373,9 @@ describe("examples/postgres-ha", function () {
   });
 
   it("copies the primary to a standby again", async () => {
-    const standby = (await readMembers()).find(({ Role }) => Role === "Replica");
+    const standby = await findMember("Replica");
     const [, copy = ""] = readGuide("Replace a server");
-    const output = await laptop(copy.replace("pg-3", `${standby?.Member} --wait`));
+    const output = await laptop(copy.replace("pg-3", `${standby.Member} --wait`));
     expect(output).to.include("Reinitialize is completed");
     await waitForMembers();
 
@@ -280,13 +395,14 @@ describe("examples/postgres-ha", function () {
     expect(status.match(/ uncovered +never +never /g), status).to.have.length(6);
 
     await clients.stop();
-    await laptop(`skein exec shop_pg env PGPASSWORD=sesame psql -h db -c 'TRUNCATE ledger' app`);
+    await query("TRUNCATE ledger");
     await backUp();
 
     const [restore = ""] = readGuide("Restore");
     await laptop(restore.replace("2h", `${savedAt} --yes`));
     clients.forgetRowsAfter(savedMs);
     await clients.expectAllRows();
+    await expectExtensionsAndOwners();
   });
 
   it("loses all servers, and keeps every row up to the dump", async () => {

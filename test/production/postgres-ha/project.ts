@@ -1,6 +1,6 @@
 /** The guide's project on the laptop, and a stand-in for the image `debian:13`. */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, cpSync, readFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
@@ -11,6 +11,7 @@ import type { Site } from "../site.ts";
 
 const EXAMPLE = join(findPackageRoot(), "examples/postgres-ha");
 const APP = join(findPackageRoot(), "test/production/postgres-ha/app");
+const EXTENSION = join(findPackageRoot(), "test/production/postgres-ha/extension");
 const DOCKERFILE = readFileSync(join(EXAMPLE, "Dockerfile"), "utf8");
 const PACKAGES = must(/PACKAGES="(.*)"/.exec(DOCKERFILE)?.[1], "the example's packages").split(" ");
 /** Other packages get another download. */
@@ -26,6 +27,11 @@ export function downloadBaseImage(): string {
 export function writeProject({ app }: Site): void {
   cpSync(APP, app, { recursive: true });
   cpSync(EXAMPLE, join(app, "postgres-ha"), { recursive: true });
+  cpSync(EXTENSION, join(app, "postgres-ha/extension"), { recursive: true });
+  appendFileSync(
+    join(app, "postgres-ha/Dockerfile"),
+    "COPY extension/ /usr/share/postgresql/17/extension/\n",
+  );
   writeFiles(app, {
     "compose.yml": readGuide("Deploy", "yaml").join(""),
     ".env": `DB_PASSWORD="it's: open"\nDB_ADMIN_PASSWORD=sesame\n`,
