@@ -299,4 +299,18 @@ describe("a service with a local volume", function volumes() {
     const { err } = await cluster().attempt("scale", "--detach", "db=2");
     expect(err).to.contain("write to volume dbdata at once");
   });
+
+  it("runs a command in its second replica while the first waits for its node", async () => {
+    const skein = (line: string) => cluster().skein(...line.split(" "));
+    await skein("node update --availability pause manager-1");
+    await skein("run --name pair --replicas-max-per-node 1 -v pairdata:/data -- sleep 999");
+    await skein("node update --availability active manager-1");
+    await skein("scale pair=2");
+    expect(await skein("exec pair printenv SKEIN_TASK_SLOT")).to.equal("1\n");
+
+    await skein("partition worker-1 / rest");
+    await shows("pair.1 waits for worker-1, which is down", "status");
+    expect(await skein("exec pair printenv SKEIN_TASK_SLOT")).to.equal("2\n");
+    await skein("heal");
+  });
 });

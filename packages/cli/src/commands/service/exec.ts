@@ -57,7 +57,10 @@ async function exec(task: string, args: readonly string[], flags: ExecFlags): Pr
   process.exitCode = ended.ExitCode ?? 0;
 }
 
-/** Maps a service's name to its first running task. Any other name is returned unchanged. */
+/**
+ * Maps a service's name to its first running task, on a ready node if there is one. Any other name
+ * is returned unchanged.
+ */
 async function resolveTarget(api: ApiClient, name: string, what: string): Promise<string> {
   const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
   if (!service.ok || getServiceName(service.value) !== name) return name;
@@ -65,9 +68,13 @@ async function resolveTarget(api: ApiClient, name: string, what: string): Promis
   const path = `/containers/${encodeURIComponent(name)}/json`;
   const container = await api.call({ method: "GET", path });
   if (container.ok && textAt(container.value, "Name") === `/${name}`) return name;
-  const [first] = (await listTasks(api, [`service=${service.value.ID}`], what))
+  const running = (await listTasks(api, [`service=${service.value.ID}`], what))
     .filter((task) => task.Status.State === "running" && task.DesiredState !== "shutdown")
     .sort((a, b) => compareNames(getTaskSlot(a), getTaskSlot(b)));
+  // A task that waits with its volume on a lost node keeps its last state, "running".
+  const nodes = await callRoute(api, "GET /nodes", what);
+  const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
+  const first = running.find(({ NodeID = "" }) => ready.has(NodeID)) ?? running[0];
   if (first !== undefined) return containerId(first.ID as TaskId);
   throw new CommandError(`Cannot ${what}: the service has no running task\nRun: skein ps ${name}`);
 }
