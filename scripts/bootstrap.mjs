@@ -3,9 +3,9 @@
 // signals and standard streams need no forwarding. It runs before any dependency is installed, so
 // it uses only built-in modules and is not TypeScript.
 //
-//   node scripts/bootstrap.mjs cli <args…>              the skein command
-//   node scripts/bootstrap.mjs build                    only install and build
-//   node scripts/bootstrap.mjs run <script.ts> <args…>  a TypeScript script of this repository
+//   node -- scripts/bootstrap.mjs cli <args…>              the skein command
+//   node -- scripts/bootstrap.mjs build                    only install and build
+//   node -- scripts/bootstrap.mjs run <script.ts> <args…>  a TypeScript script of this repository
 import "../packages/cli/bin/node-version.cjs";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";

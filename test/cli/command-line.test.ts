@@ -1,12 +1,19 @@
 /** Command-line errors that are reported without a cluster. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { IS_CLOSED } from "../support/closed-clone.ts";
-import { type CommandResult, lines, makeDirectory, Shell, waitForExit } from "./support/shell.ts";
+import {
+  type CommandResult,
+  lines,
+  makeDirectory,
+  Shell,
+  SKEIN,
+  waitForExit,
+} from "./support/shell.ts";
 
 /** Expects one line on stderr, with no stack trace or repeated prefix, and nothing on stdout. */
 function expectError(result: CommandResult, reason: RegExp, code = 1): void {
@@ -153,6 +160,42 @@ describe("a command line", function () {
     await shell.run(["chmod", "711", shell.home]);
     const up = await shell.skein(["up", "--state-dir", directory], { uid: 12_345 });
     expectError(up, /closed cannot be used \(EACCES: permission denied\)\nUse another --state-dir/);
+  });
+});
+
+describe("an --env-file among the arguments", function () {
+  this.timeout(20_000);
+  const shell = new Shell();
+  after(() => shell.close());
+
+  // Node.js would stop at the missing file, and at the missing script that the other one preloads.
+  const args = ["--env-file", join(shell.home, "app.env"), "--env-file=/missing/.env"];
+  before(() => writeFileSync(join(shell.home, "app.env"), "NODE_OPTIONS=--require /missing.js\n"));
+
+  const link = join(shell.home, "a link");
+  const entries = {
+    "bin/skein": [SKEIN],
+    "bin/skein.mjs": [`${SKEIN}.mjs`],
+    "a link to bin/skein, as npm and skein install create": [link],
+  };
+  before(() => symlinkSync(SKEIN, link));
+
+  for (const [name, entry] of Object.entries(entries)) {
+    it(`is left to Skein by ${name}`, async () => {
+      const { err } = await shell.run([...entry, "service", "create", "host", "node", ...args]);
+      expect(err).to.match(/^Cannot create service.*there is no cluster/m);
+    });
+  }
+
+  // To run one could install the clone's dependencies again.
+  it("is left to Skein by the scripts of package.json", () => {
+    const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
+    for (const name of ["up", "skein"]) expect(scripts[name]).to.match(/^node -- /);
+  });
+
+  it("is left to Skein by bin/skein-worker", async () => {
+    const { err } = await shell.run([`${SKEIN}-worker`, "--check-options", ...args]);
+    expect(err).to.match(/^Cannot .*--env-file/);
   });
 });
 

@@ -54,7 +54,7 @@ export class LocalCluster {
     const user = uid === undefined ? [] : asUser(uid, this.stateDir);
     if (uid !== undefined) chownSync(this.stateDir, uid, uid);
     this.name = basename(this.stateDir);
-    const skein = [process.execPath, join(root, "packages/cli/bin/skein")];
+    const skein = [process.execPath, "--", join(root, "packages/cli/bin/skein")];
     const options = ["--state-dir", this.stateDir, "--cluster", this.name];
     this.#command = new ClusterCommandRunner([...inside, ...user, ...skein, ...options]);
     LocalCluster.open.add(this);

@@ -1,4 +1,5 @@
-#!/usr/bin/env node
+#!/bin/sh
+":" //; exec node -- "$0" "$@"
 // The same command under its old file name.
 import { createRequire } from "node:module";
 

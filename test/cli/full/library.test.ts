@@ -44,6 +44,13 @@ describe("the library", () => {
     expect(await failure(api.service("web"))).to.include({ status: 404 });
   });
 
+  it("leaves a program's --env-file to the program", async () => {
+    const create = ["service", "create", "--detach", "--name", "env", "--replicas", "0"];
+    await cluster.skein(...create, "host", "node", "--env-file=/app/.env", "server.js");
+    expect(JSON.stringify(await cluster.service("env"))).to.include("--env-file=/app/.env");
+    await cluster.removeService("env");
+  });
+
   it("throws the last lines of a program that crashes", async () => {
     const command = ["sh", "-c", "echo $((6 * 7)) apples; exit 1"];
     const error = await failure(cluster.run({ name: "crash", command, port: 3000 }));

@@ -50,7 +50,7 @@ export class Shell {
   /** Runs `skein`. `up` gets --no-dashboard; tests that need a dashboard start their own. */
   skein(args: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
     const quiet = args.includes("up") ? ["--no-dashboard"] : [];
-    return this.run([process.execPath, SKEIN, ...args, ...quiet], options);
+    return this.run([process.execPath, "--", SKEIN, ...args, ...quiet], options);
   }
 
   /** Repeats the command until stdout matches, and returns it. Reported state lags briefly. */

@@ -25,7 +25,9 @@ export async function startTestCluster(
   { managers = 1, workers = 3 }: TestClusterOptions,
 ): Promise<TestCluster> {
   const stateDir = mkdtempSync(join(tmpdir(), "skein-test-"));
-  const command = new ClusterCommandRunner([process.execPath, skeinPath, "--state-dir", stateDir]);
+  // Without `--`, Node.js would read an --env-file among the arguments itself.
+  const skein = [process.execPath, "--", skeinPath];
+  const command = new ClusterCommandRunner([...skein, "--state-dir", stateDir]);
   const act = async (...args: readonly string[]): Promise<void> => {
     await command.output(args);
   };

@@ -12,6 +12,7 @@ import * as v from "valibot";
 import { READY_POLL_MS } from "../limits.ts";
 import { formatSystemError, makePrivateDirectory } from "./paths.ts";
 import { isClusterProcess, waitForProcessExit } from "./processes.ts";
+import { buildSelfArguments } from "./self-command.ts";
 
 /** How long to wait for the dashboard's server to listen. It normally takes under a second. */
 const DASHBOARD_START_MS = 10_000;
@@ -80,7 +81,7 @@ async function findOrSpawnDashboard(
   const args = ["dashboard", "--state-dir", stateDir, ...(port ? ["--port", `${port}`] : [])];
   try {
     const log = openSync(logPath, "a", 0o600);
-    const child = spawn(process.execPath, [...process.execArgv, process.argv[1] ?? "", ...args], {
+    const child = spawn(process.execPath, buildSelfArguments(args), {
       detached: true,
       stdio: ["ignore", log, log, "ipc"],
       cwd: "/",

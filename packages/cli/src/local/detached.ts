@@ -8,6 +8,7 @@ import * as v from "valibot";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
 import { type Shortfall, shortfallSchema } from "./nodes-ready.ts";
 import { makePrivateDirectory } from "./paths.ts";
+import { buildSelfArguments } from "./self-command.ts";
 import { checkUnrelatedFiles, describeStateDirectoryError } from "./state-directory.ts";
 
 /** This environment variable tells a process that it is the background launcher. */
@@ -57,7 +58,7 @@ export async function startDetachedCluster(
   } catch (error) {
     return fail(describeStateDirectoryError(stateDir, error));
   }
-  const child = spawn(process.execPath, [...process.execArgv, process.argv[1] ?? "", ...args], {
+  const child = spawn(process.execPath, buildSelfArguments(args), {
     detached: true,
     stdio: ["ignore", log, log, "ipc"],
     env: { ...process.env, [LAUNCHER_VARIABLE]: "1" },

@@ -5,6 +5,7 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { type Decoded, decodeWith, strings, text } from "@skein/common/schema";
 import * as v from "valibot";
 import { startDashboard } from "./dashboard-process.ts";
+import { buildSelfArguments } from "./self-command.ts";
 
 export interface DashboardReach {
   readonly listen?: string;
@@ -21,8 +22,7 @@ export function ensureDashboard(
   const options = allowHost.map((host) => `--allow-host=${host}`);
   if (listen !== undefined) options.push(`--listen=${listen}`);
   if (options.length === 0) return startDashboard(stateDir);
-  const skein = [...process.execArgv, process.argv[1] ?? ""];
-  const args = [...skein, "dashboard", "--json", "--state-dir", stateDir, ...options];
+  const args = buildSelfArguments(["dashboard", "--json", "--state-dir", stateDir, ...options]);
   return new Promise((resolve) => {
     execFile(process.execPath, args, (error, out, err) => {
       const urls = decodeWith(urlsSchema, tryParseJson(out));

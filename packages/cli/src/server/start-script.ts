@@ -21,6 +21,6 @@ echo $$ >${shellQuote(installation.pidFile)}
 mkdir -p -m 711 ${shellQuote(dirname(settings.socket))}
 version="$${INSTALLATION_ENV_VARIABLE}/trial-$(cat ${BOOT_ID_FILE})"
 [ -e "$version" ] || version="$${INSTALLATION_ENV_VARIABLE}/current"
-exec ${shellQuote(process.execPath)} "$version/${WORKER_BUNDLE_PATH}" ${args}
+exec ${shellQuote(process.execPath)} -- "$version/${WORKER_BUNDLE_PATH}" ${args}
 `;
 }

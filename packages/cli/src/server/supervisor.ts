@@ -32,6 +32,7 @@ export function writeSupervisorScript(installation: Installation, settings: Inst
 function renderShutdownScript(installation: Installation, { dataDir }: InstallSettings): string {
   const stop = [
     process.execPath,
+    "--",
     join(installation.directory, "current", STOP_TASKS_PATH),
     dataDir,
   ];

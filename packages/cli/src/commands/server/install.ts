@@ -217,7 +217,7 @@ function checkOptions(options: readonly string[]): void {
   if (fixed !== undefined)
     throw new Error(`${fixed} is not allowed after --\nRun: skein install --help`);
   const args = [join(findPackageRoot(), WORKER_BUNDLE_PATH), "--check-options", ...options];
-  const { status, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  const { status, stderr } = spawnSync(process.execPath, ["--", ...args], { encoding: "utf8" });
   if (status !== 0) throw new CommandError(stderr.trim());
 }
 

@@ -92,7 +92,7 @@ async function printDownloadLine(api: ApiClient, remote: string, command: string
     `curl -fsSkO https://${remote}${PACKAGE_DOWNLOAD_PATH}`,
     `echo "${served.value.sha256}  skein.tgz" | sha256sum -c`,
     "tar xzf skein.tgz",
-    `node package/${CLI_SCRIPT_PATH} ${command}`,
+    `node -- package/${CLI_SCRIPT_PATH} ${command}`,
   ];
   printNotice("On a machine with Node.js and no Skein, this line installs it and joins:\n");
   printNotice(`    (${steps.join(" && ")})\n`);

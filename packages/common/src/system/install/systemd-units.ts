@@ -143,7 +143,8 @@ RequiresMountsFor=${quoteForUnit(settings.dataDir)} ${quoteForUnit(runFile)}
 `
     : "";
   const timeout = `TimeoutStopSec=${SHUTDOWN_TIMEOUT_MS / 1000}`;
-  const stop = [process.execPath, join(directory, "current", STOP_TASKS_PATH), settings.dataDir];
+  const script = join(directory, "current", STOP_TASKS_PATH);
+  const stop = [process.execPath, "--", script, settings.dataDir];
   const isIgnored = settings.options.includes("--ignore-system-shutdown");
   return {
     [SHUTDOWN_UNIT_NAME]: `# Written by skein install. Change it with: systemctl edit skein-shutdown
