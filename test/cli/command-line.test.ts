@@ -1,5 +1,5 @@
 /** Command-line errors that are reported without a cluster. */
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -229,6 +229,56 @@ describe("a Docker that is not Skein", function () {
       expect(requests).to.deep.equal(["GET /version"]);
     });
   }
+
+  describe("in DOCKER_HOST, beside a default local cluster that does not run,", () => {
+    const state = join(shell.home, "state");
+    const stateDir = join(state, "skein", "default");
+    const api = `unix://${stateDir}/skein.sock`;
+    const stopped = { schema: 1, name: "default", index: 1, clusterId: "c", api, nodes: [] };
+    const remedy = 'export SKEIN_HOST="$DOCKER_HOST"';
+
+    function attempt(file: string, command: readonly string[], DOCKER_HOST = `unix://${socket}`) {
+      requests.length = 0;
+      mkdirSync(stateDir, { recursive: true });
+      writeFileSync(join(stateDir, "cluster.json"), file);
+      return shell.run(command, { env: { XDG_STATE_HOME: state, DOCKER_HOST } });
+    }
+
+    const files = {
+      "was stopped": JSON.stringify(stopped),
+      // No process can have this pid.
+      "crashed, or its machine rebooted": JSON.stringify({
+        ...stopped,
+        launcher: { pid: 2 ** 30 },
+      }),
+      "has a damaged file": "{",
+    };
+    for (const [name, file] of Object.entries(files)) {
+      it(`gets no request if the cluster ${name}`, async () => {
+        const result = await attempt(file, [SKEIN, "rm", "web"]);
+        expectError(result, /cluster default is down|cluster.json is damaged/);
+        expect(result.err).to.include("skein up").and.include(remedy);
+        expect(requests).to.deep.equal([]);
+      });
+    }
+
+    it("gets no request from the library", async () => {
+      const program = 'require("./packages/cli/dist/library.cjs").connect()';
+      const { err } = await attempt(files["was stopped"], [process.execPath, "-e", program]);
+      expect(err).to.include("cluster default is down").and.include(remedy);
+      expect(requests).to.deep.equal([]);
+    });
+
+    it("is asked after the suggested command", async () => {
+      await attempt(files["was stopped"], ["sh", "-c", `${remedy}; "$0" rm web`, SKEIN]);
+      expect(requests).to.deep.equal(["GET /version"]);
+    });
+
+    it("is not suggested if the variable names the local cluster", async () => {
+      const result = await attempt(files["was stopped"], [SKEIN, "rm", "web"], api);
+      expectError(result, /cluster default is down\nRun: skein up$/);
+    });
+  });
 
   it("is rejected by skein kill, which needs a local cluster", async () => {
     const result = await shell.skein(["kill", "worker-1", "--host", `unix://${socket}`]);

@@ -20,7 +20,12 @@ import {
   toRemoteApi,
 } from "../../api/remote.ts";
 import { READY_POLL_MS } from "../../limits.ts";
-import { type ClusterFile, readClusterFile, toSocketPath } from "../../local/cluster-file.ts";
+import {
+  type ClusterFile,
+  clusterFilePath,
+  readClusterFile,
+  toSocketPath,
+} from "../../local/cluster-file.ts";
 import { isClusterRunning, isSocketStale } from "../../local/is-running.ts";
 import { listIntactManagers } from "../../local/lost-nodes.ts";
 import { isManager } from "../../local/node-state.ts";
@@ -78,7 +83,14 @@ export function printJsonText(json: string): void {
 
 export { colours };
 
-type Target = { readonly kind: "local"; readonly stateDir: string } | RemoteApi;
+interface LocalTarget {
+  readonly kind: "local";
+  readonly stateDir: string;
+  /** No flag, variable or context has named it. */
+  readonly isDefault?: boolean;
+}
+
+type Target = LocalTarget | RemoteApi;
 
 /**
  * Picks the target from the flags, then the environment, then the current context, then the
@@ -102,7 +114,8 @@ function resolveTarget(options: GlobalFlags): Result<Target, string> {
   const host = hostVariable();
   if (options.cluster === undefined && host !== "") return resolveHost(host, "SKEIN_HOST");
   const directory = getDefaultStateDirectory(options.cluster ?? "default");
-  return directory.ok ? ok({ kind: "local", stateDir: directory.value }) : directory;
+  if (!directory.ok) return directory;
+  return ok({ kind: "local", stateDir: directory.value, isDefault: options.cluster === undefined });
 }
 
 function namesApi({ host, context }: GlobalFlags): boolean {
@@ -228,49 +241,73 @@ export function findLocalCluster(
   return file.ok ? { stateDir, file: file.value } : undefined;
 }
 
-/**
- * Connects to the first of: a flag's target, `SKEIN_HOST`, the current context, the default local
- * cluster, a `DOCKER_HOST` that is Skein, and the node that `skein install` set up.
- */
 export async function tryConnectApi(
   options: GlobalFlags,
   connect: ConnectOptions = {},
 ): Promise<Result<ApiClient, string>> {
+  const chosen = chooseApi(options);
+  if (!chosen.ok) return chosen;
+
+  const target = chosen.value;
+  if (target.kind === "installed") return connectInstalled(target.settings);
+  const api = await (target.kind === "local"
+    ? connectLocal(target.stateDir)
+    : connectRemote(target, printNotice, connect));
+  if (api.ok || namesTarget(options)) return api;
+  return fail([api.error, ...suggestOtherTargets(target)].join("\n"));
+}
+
+type ApiTarget = Target | { readonly kind: "installed"; readonly settings: InstallSettings };
+
+/**
+ * The first case that applies wins. None depends on whether a cluster runs, so stopping one never
+ * sends its commands to another.
+ */
+function chooseApi(options: GlobalFlags): Result<ApiTarget, string> {
   const found = resolveTarget(options);
   if (!found.ok) return found;
   const target = found.value;
-  const api = await connectTarget(target, options, connect);
-  if (api.ok || namesTarget(options)) return api;
-  const installed = findInstalledSettings();
-  const hidesInstalled =
-    target.kind === "local"
-      ? isClusterDirectory(target.stateDir)
-      : target.kind === "socket" && target.socket !== installed?.socket;
-  return installed && hidesInstalled
-    ? fail(`${api.error}\n${suggestInstalledNode(installed)}`)
-    : api;
+
+  const isNamed = target.kind !== "local" || target.isDefault !== true;
+  if (isNamed) return found;
+
+  if (hasLocalCluster(target.stateDir)) return found;
+
+  const dockerHost = readDockerHost();
+  if (dockerHost !== "") return resolveHost(dockerHost, "DOCKER_HOST");
+
+  const settings = findInstalledSettings();
+  return settings === undefined ? found : ok({ kind: "installed", settings });
 }
 
-async function connectTarget(
-  target: Target,
-  options: GlobalFlags,
-  connect: ConnectOptions,
-): Promise<Result<ApiClient, string>> {
-  if (target.kind !== "local") return connectRemote(target, printNotice, connect);
-  const local = await connectLocal(target.stateDir);
-  const docker = process.env["DOCKER_HOST"] ?? "";
-  const given = options.stateDir ?? options.cluster ?? options.host ?? hostVariable();
-  if (local.ok || (given ?? "") !== "") return local;
-  if (docker === "") {
-    // Commands for a local cluster that is down must not reach the machine's installed node.
-    const installed = isClusterDirectory(target.stateDir) ? undefined : findInstalledSettings();
-    return installed === undefined ? local : connectInstalled(installed);
-  }
-  const named = resolveHost(docker, "DOCKER_HOST");
-  if (!named.ok) return named;
-  return named.value.kind === "local"
-    ? connectLocal(named.value.stateDir)
-    : connectRemote(named.value, printNotice, connect);
+/** It may be stopped, or its file may be damaged. */
+function hasLocalCluster(stateDir: string): boolean {
+  return existsSync(clusterFilePath(stateDir)) || isClusterDirectory(stateDir);
+}
+
+function readDockerHost(): string {
+  return process.env["DOCKER_HOST"] ?? "";
+}
+
+/** Says how to reach the clusters that come later in the order than one that does not answer. */
+function suggestOtherTargets(target: Target): readonly string[] {
+  const installed = findInstalledSettings();
+  if (target.kind === "socket" && installed && target.socket !== installed.socket)
+    return [suggestInstalledNode(installed)];
+  if (target.kind !== "local" || !hasLocalCluster(target.stateDir)) return [];
+
+  const remedies = namesOtherDockerHost(target.stateDir) ? [USE_DOCKER_HOST] : [];
+  return installed === undefined ? remedies : [...remedies, suggestInstalledNode(installed)];
+}
+
+const USE_DOCKER_HOST =
+  'To use the cluster that DOCKER_HOST names, run: export SKEIN_HOST="$DOCKER_HOST"';
+
+function namesOtherDockerHost(stateDir: string): boolean {
+  const dockerHost = readDockerHost();
+  if (dockerHost === "") return false;
+  const named = resolveHost(dockerHost, "DOCKER_HOST");
+  return named.ok && (named.value.kind !== "local" || named.value.stateDir !== stateDir);
 }
 
 /** A node that is restarting gets a moment to come back. */
