@@ -30,16 +30,18 @@ describe("a rebuild on a small server", function () {
     needRoot(this);
     needRestic(this);
     home = fs.mkdtempSync(join(tmpdir(), "skein-small-"));
-    sh(
-      "mkdir app disk tmp; head -c 40M /dev/urandom >app/large; echo a passphrase for a test >word",
-    );
+    sh("mkdir app disk tmp; head -c 40M /dev/urandom >app/large");
+    // The repository gets the passphrase that releases up to 0.16.0 read from this UTF-16 file.
+    const word = Buffer.from("\ufeff\u043f\u0430\u0440\u043e\u043b\u044c", "utf16le");
+    fs.writeFileSync(join(home, "word"), word);
+    fs.writeFileSync(join(home, "misread"), word.toString("utf8"));
     sh("mount -t tmpfs -o size=72m tmpfs disk; mount -t tmpfs -o size=1m tmpfs tmp");
     [original, small] = [new Machine(1), new Machine(2, undefined, join(home, "disk"))];
     await Promise.all([original.start(), small.start()]);
     await original.init();
     for (const args of [
       ["bundle", "push", "app", `${home}/app`],
-      ["backup", `--to=${home}/to`, `--passphrase-file=${home}/word`],
+      ["backup", `--to=${home}/to`, `--passphrase-file=${home}/misread`],
     ]) {
       const { code, text } = await original.skein(...args);
       expect(code, text).to.equal(0);

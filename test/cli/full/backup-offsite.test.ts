@@ -74,7 +74,9 @@ describe("off-site backups", function () {
   const createDump = (): Promise<void> =>
     createVolumeService("dump", "echo rows >/mnt/dump.sql", "--mode", "replicated-job");
 
-  for (const addTests of IS_LONG ? [testStandby, testDirectory] : [testBucket, testDefault])
+  for (const addTests of IS_LONG
+    ? [testStandby, testDirectory, testEncodings]
+    : [testBucket, testDefault])
     addTests();
 
   function testBucket(): void {
@@ -131,6 +133,36 @@ describe("off-site backups", function () {
       await cluster.skein("volume", "restore", "--at", "now", "--as", "copy", "db");
       const file = join(cluster.stateDir, "manager-1/volumes/copy/_data/rows");
       expect(fs.readFileSync(file, "utf8")).to.equal("one\n");
+    });
+  }
+
+  function testEncodings(): void {
+    it("keep the passphrase that an earlier release read from a file", async () => {
+      await cluster.up(1, 0);
+      const backUp = (path: string, bytes: Buffer | string) => {
+        fs.writeFileSync(join(home, "passphrase"), bytes);
+        return cluster.attempt("backup", "--to", join(home, path), ...passphrase, ...YEARLY);
+      };
+      const countKeys = (path: string, text: string): number => {
+        fs.writeFileSync(join(home, "passphrase"), text);
+        return JSON.parse(restic(join(home, path, "cluster"), "key", "list", "--json")).length;
+      };
+
+      const word = "\u043f\u0430\u0440\u043e\u043b\u044c";
+      const utf16 = Buffer.from(`\ufeff${word}`, "utf16le");
+      const latin1 = Buffer.from("caf\u00e9 au lait\n", "latin1");
+      for (const [path, bytes] of Object.entries({ utf16, latin1 })) {
+        const misread = bytes.toString("utf8");
+        for (const given of [misread, bytes]) {
+          const { code, out, err } = await backUp(path, given);
+          expect(code, out + err).to.equal(0);
+        }
+        expect(countKeys(path, misread)).to.equal(1);
+      }
+
+      expect((await backUp("new", latin1)).err).to.include("is not UTF-8");
+      expect((await backUp("new", utf16)).code).to.equal(0);
+      expect(countKeys("new", word)).to.equal(1);
     });
   }
 

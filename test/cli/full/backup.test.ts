@@ -97,7 +97,10 @@ describe("a backup of a running cluster", function () {
     const dir = join(shell.home, "scheduled");
     const invalid = await attempt(old, "backup", "--schedule", "nightly");
     expect(invalid.err).to.match(/^Cannot schedule backups: .*five fields/);
-    const failed = await attempt(old, "backup", "--schedule", "0 0 29 2 *", "--dir", `${file}/x`);
+    const marked = join(shell.home, "marked.txt");
+    writeFileSync(marked, `\ufeff${env.SKEIN_BACKUP_PASSPHRASE}\r\n`, "utf16le");
+    const schedule = ["--schedule", "0 0 29 2 *", "--passphrase-file", marked];
+    const failed = await attempt(old, "backup", ...schedule, "--dir", `${file}/x`);
     expect(failed.code).to.equal(1);
     await until(30_000, "the status shows the failure", async () =>
       (await done(old, "status")).includes("its scheduled backup failed: ENOTDIR"),

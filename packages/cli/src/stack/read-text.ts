@@ -9,8 +9,12 @@ const READ_CHUNK_BYTES = 64 * 1024;
 
 export function readTextFile(path: string): CodedResult<string> {
   const bytes = readBoundedFile(path, COMPOSE_FILE_BYTES_MAX);
-  if (!bytes.ok) return bytes;
-  const text = decodeText(bytes.value);
+  return bytes.ok ? decodeTextFile(path, bytes.value) : bytes;
+}
+
+/** For a caller that also needs the bytes. A pipe can be read only once. */
+export function decodeTextFile(path: string, bytes: Uint8Array): CodedResult<string> {
+  const text = decodeText(bytes);
   return text.ok ? text : fail(`${path} ${text.error}`);
 }
 

@@ -92,7 +92,7 @@ export function parseDestination(
   const kept = stored?.url === url.value ? stored : undefined;
   // restic trims a password file, and the same file must open the backups without Skein.
   const password = given.passphrase?.trim() ?? kept?.password ?? "";
-  if (!/^[^\0\r\n]+$/.test(password)) return fail("the passphrase must be one line of text");
+  if (!isRepositoryPassphrase(password)) return fail("the passphrase must be one line of text");
   const isKept = kept !== undefined && given.credentials === undefined;
   const environment = isKept
     ? ok(kept.environment)
@@ -162,4 +162,9 @@ function parseSshCredentials(lines: readonly string[]): Result<Environment, stri
     );
   }
   return ok({ [SSH_KEY_VARIABLE]: `${key}\n`, [SSH_HOSTS_VARIABLE]: `${hosts.join("\n")}\n` });
+}
+
+/** False for a passphrase that no repository can have. */
+export function isRepositoryPassphrase(passphrase: string): boolean {
+  return /^[^\0\r\n]+$/.test(passphrase.trim());
 }

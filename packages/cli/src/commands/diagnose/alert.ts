@@ -1,12 +1,19 @@
 /** `skein alert …` manages the webhooks that receive the cluster's problems. */
-import { readFileSync } from "node:fs";
 import { ALERT_FORMATS, isWebhookName, parseWebhookRequest } from "@skein/common/model/alert";
 import { Argument } from "commander";
+import { readTextFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import { callRoute, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printTable } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printTable,
+} from "../shared/target.ts";
 
 interface AddFlags extends GlobalFlags {
   readonly name?: string;
@@ -51,7 +58,7 @@ async function add(argument: string, flags: AddFlags): Promise<void> {
   const what = "add the webhook";
   const { name, format, delay } = flags;
   const settings = parseWebhookRequest({
-    url: argument === "-" ? readFileSync(0, "utf8").trim() : argument,
+    url: argument === "-" ? orFail(readTextFile("-"), what).trim() : argument,
     ...(name !== undefined && { name }),
     ...(format !== undefined && { format }),
     ...(delay !== undefined && { delayMs: delay }),

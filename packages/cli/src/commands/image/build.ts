@@ -1,6 +1,5 @@
 /** `skein build`: an image from a Dockerfile, or from a Node.js app without one. */
 
-import { readFileSync } from "node:fs";
 import { splitAssignment } from "@skein/common/dockerfile/instructions";
 import { BUILD_SECRETS_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { parseAssignments } from "@skein/common/image/config";
@@ -9,7 +8,7 @@ import { generateNodeDockerfile } from "../../build/node-app.ts";
 import type { ImageBuildOptions } from "../../build/request.ts";
 import { formatSize } from "../../output/text.ts";
 import { toImageName } from "../../stack/builds.ts";
-import { readBoundedFile } from "../../stack/read-text.ts";
+import { readBoundedFile, readTextFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import { callApi, connectApi } from "../shared/requests.ts";
@@ -69,7 +68,9 @@ async function build(directory: string, flags: Flags): Promise<void> {
   const tags = flags.tag ?? [toImageName(deriveNameFromDirectory(directory))];
   const options: ImageBuildOptions = {
     ...flags,
-    ...(flags.file === "-" ? { file: undefined, inline: readFileSync(0, "utf8") } : {}),
+    ...(flags.file === "-"
+      ? { file: undefined, inline: orFail(readTextFile("-"), "read the Dockerfile") }
+      : {}),
     directory,
     tags,
     args: parseBuildArgs(flags.buildArg),

@@ -1,10 +1,9 @@
 /** `skein image registries` shows and changes how the cluster reaches image registries. */
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { errorMessage } from "@skein/common/error-message";
+import { readTextFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, printJson, printTable } from "../shared/target.ts";
+import { type GlobalFlags, orFail, printJson, printTable } from "../shared/target.ts";
 
 interface Flags extends GlobalFlags {
   readonly mirror?: readonly string[];
@@ -56,9 +55,5 @@ async function registries(flags: Flags): Promise<void> {
 }
 
 function readAuthority(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    throw new CommandError(`Cannot read ${file}: ${errorMessage(error)}`);
-  }
+  return orFail(readTextFile(file), "read the certificate authority");
 }

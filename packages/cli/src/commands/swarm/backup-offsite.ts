@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MachineInfo } from "@skein/common/api/machine-info";
+import { errorMessage } from "@skein/common/error-message";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OLD_MANAGER } from "@skein/common/model/features";
 import {
@@ -10,7 +11,11 @@ import {
   type OffsiteResponse,
   type OffsiteVolume,
 } from "@skein/common/model/offsite";
-import { parseDestinationUrl } from "@skein/common/model/offsite-destination";
+import {
+  isRepositoryPassphrase,
+  parseDestinationUrl,
+} from "@skein/common/model/offsite-destination";
+import { WRONG_PASSPHRASE } from "@skein/common/system/restic/restic-error";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
@@ -84,21 +89,9 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
   const before = await requireOffsite(api, what);
   const coverage = announceCoverage(before, flags);
   const isSame = before.destination === url;
-  const passphrase =
-    isSame && !hasPassphraseSource(flags.passphraseFile)
-      ? undefined
-      : await readPassphrase({ file: flags.passphraseFile, what, isNew: true });
+  const passphrases = await listPassphrases(flags, isSame, what);
   const schedule = flags.schedule ?? before.schedule?.cron ?? OFFSITE_SCHEDULE_DEFAULT;
-  const body = { id: createId(), url, credentials, passphrase, schedule };
-  await poll(
-    async () => {
-      const { isStored } = await callRoute(api, "POST /skein/v1/backup/offsite", what, { body });
-      return isStored ? undefined : `checking ${url}`;
-    },
-    () => {
-      throw new CommandError(`Cannot ${what}: the check of ${url} does not end\nRun: skein status`);
-    },
-  );
+  await storeDestination(api, { url, credentials, schedule }, passphrases);
   if (before.destination !== null && !isSame) {
     printNotice(
       `Earlier backups stay at ${before.destination}. Skein no longer reads or expires them.`,
@@ -108,6 +101,49 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
     "skein.backup.offsite": schedule,
     "skein.backup.coverage": coverage,
   });
+}
+
+/** The passphrases to try. With none, the stored one stays. */
+async function listPassphrases(
+  { passphraseFile: file }: OffsiteFlags,
+  isSame: boolean,
+  what: string,
+): Promise<readonly string[]> {
+  if (isSame && !hasPassphraseSource(file)) return [];
+
+  const { visible, candidates } = await readPassphrase({ file, what }, { isNew: true });
+  const usable = candidates.filter(isRepositoryPassphrase);
+  // The first one would protect a new repository, so it must be the one that the user sees.
+  if (isSame && usable.length > 0) return usable;
+  const first = orFail(visible, what);
+  return [first, ...usable.filter((other) => other !== first)];
+}
+
+/** A manager stores a passphrase only if it opens the repository, so none is ever changed. */
+async function storeDestination(
+  api: ApiClient,
+  destination: { url: string; credentials: string | undefined; schedule: string },
+  [passphrase, ...others]: readonly string[],
+): Promise<void> {
+  const what = "back up off site";
+  const { url } = destination;
+  const body = { id: createId(), ...destination, passphrase };
+  try {
+    await poll(
+      async () => {
+        const { isStored } = await callRoute(api, "POST /skein/v1/backup/offsite", what, { body });
+        return isStored ? undefined : `checking ${url}`;
+      },
+      () => {
+        throw new CommandError(
+          `Cannot ${what}: the check of ${url} does not end\nRun: skein status`,
+        );
+      },
+    );
+  } catch (error) {
+    if (others.length === 0 || !errorMessage(error).includes(WRONG_PASSPHRASE)) throw error;
+    await storeDestination(api, destination, others);
+  }
 }
 
 export async function backUpOffsiteNow(flags: OffsiteFlags): Promise<void> {

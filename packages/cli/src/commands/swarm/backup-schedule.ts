@@ -24,7 +24,7 @@ import {
   printTable,
 } from "../shared/target.ts";
 import { findOffsite, measureVolumes, printOffsite } from "./backup-offsite.ts";
-import { hasPassphraseSource, readPassphrase } from "./passphrase.ts";
+import { hasPassphraseSource, readNewPassphrase } from "./passphrase.ts";
 
 export interface BackupScheduleFlags extends GlobalFlags {
   readonly passphraseFile?: string;
@@ -99,7 +99,7 @@ async function preparePassphrase(
   const secrets = await callRoute(api, "GET /secrets", what);
   const stored = secrets.find(({ Spec }) => Spec.Name === BACKUP_PASSPHRASE_SECRET);
   if (stored !== undefined && !hasPassphraseSource(file)) return undefined;
-  const passphrase = await readPassphrase({ file, what, isNew: true });
+  const passphrase = await readNewPassphrase({ file, what });
   if (passphrase.includes("\n")) {
     throw new CommandError(`Cannot ${what}: the passphrase must be one line`);
   }

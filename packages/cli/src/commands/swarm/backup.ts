@@ -27,7 +27,7 @@ import {
   showBackupSchedule,
 } from "./backup-schedule.ts";
 import { verifyOffsite } from "./backup-verify.ts";
-import { readPassphrase } from "./passphrase.ts";
+import { readNewPassphrase, readPassphraseCandidates } from "./passphrase.ts";
 
 interface BackupFlags extends BackupScheduleFlags, OffsiteFlags {
   readonly now?: boolean;
@@ -133,7 +133,7 @@ async function backUp(path: string, flags: BackupFlags): Promise<void> {
   }
   const api = await connectApi(flags, what);
   const key = await createSealedFileKey(
-    await readPassphrase({ file: flags.passphraseFile, what, isNew: true }),
+    await readNewPassphrase({ file: flags.passphraseFile, what }),
   );
   const opened = await api.stream({
     method: "POST",
@@ -159,7 +159,7 @@ async function backUp(path: string, flags: BackupFlags): Promise<void> {
 
 async function restore(path: string, flags: BackupFlags): Promise<void> {
   const what = `restore ${path}`;
-  const prompt = () => readPassphrase({ file: flags.passphraseFile, what, isNew: false });
+  const prompt = () => readPassphraseCandidates({ file: flags.passphraseFile, what });
   const backup = orFail(await readBackup(path, prompt), "restore");
   const stateDir = resolveNewStateDir(flags, what);
   const own = flags.stateDir === undefined ? "default" : backup.head.cluster.name;

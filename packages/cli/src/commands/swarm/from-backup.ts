@@ -12,7 +12,7 @@ import { parseTimeFlag } from "../shared/flag-parsers.ts";
 import { callApi } from "../shared/requests.ts";
 import { CommandError, orFail } from "../shared/target.ts";
 import { PASSPHRASE_FILE_OPTION, printRehearsalNotice } from "./backup.ts";
-import { readPassphrase } from "./passphrase.ts";
+import { readPassphraseCandidates } from "./passphrase.ts";
 import type { OffsiteRestoreFlags } from "./restore-offsite.ts";
 import type { RestoreReport } from "./restore-report.ts";
 
@@ -71,7 +71,7 @@ export async function createWithBackup(
     return restoreFromDestination(api, url, flags, restore);
   }
   const what = `restore ${source}`;
-  const prompt = () => readPassphrase({ file: flags.passphraseFile, what, isNew: false });
+  const prompt = () => readPassphraseCandidates({ file: flags.passphraseFile, what });
   const { header, key } = orFail(await deriveBackupKey(source, prompt), "restore");
   const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   return {

@@ -1,9 +1,19 @@
 /** `skein swarm unlock-key`, `store-key` and `unlock`: the keys that encrypt managers' data. */
+
+import { fstatSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
 import type { ApiClient } from "../../api/client.ts";
+import { readTextFile } from "../../stack/read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callApi, callRoute, connectAnyNode, connectApi } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printText } from "../shared/target.ts";
+import {
+  CommandError,
+  type GlobalFlags,
+  orFail,
+  print,
+  printJson,
+  printText,
+} from "../shared/target.ts";
 
 type KeyFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
 
@@ -69,11 +79,18 @@ async function unlockKey(flags: KeyFlags): Promise<void> {
 async function unlock(flags: GlobalFlags): Promise<void> {
   const what = "unlock the manager";
   const api = await connectAnyNode(flags, what);
+  const body = { UnlockKey: (await readKeyLine(what)).trim() };
+  await callApi(api, { method: "POST", path: "/swarm/unlock", body }, what);
+  print("The manager is unlocked.");
+}
+
+/** Only a file is read to its end. A user may also type into a pipe, as with `ssh HOST COMMAND`. */
+async function readKeyLine(what: string): Promise<string> {
+  if (fstatSync(0).isFile()) return orFail(readTextFile("-"), what).split("\n", 1)[0] ?? "";
+
   const lines = createInterface({ input: process.stdin, terminal: false });
   if (process.stdin.isTTY) process.stderr.write("Unlock key: ");
   const { value } = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  const body = { UnlockKey: String(value ?? "").trim() };
-  await callApi(api, { method: "POST", path: "/swarm/unlock", body }, what);
-  print("The manager is unlocked.");
+  return String(value ?? "");
 }

@@ -2,10 +2,10 @@
  * Reads a backup's passphrase from a file, the environment or the terminal. It is never an
  * argument, because every user of the machine can read those.
  */
-import { readFileSync, statSync } from "node:fs";
 import type { ReadStream } from "node:tty";
-import { formatSystemError } from "../../local/paths.ts";
-import { CommandError } from "../shared/target.ts";
+import { fail, ok, type Result } from "@skein/common/result";
+import { decodeTextFile, readBoundedFile } from "../../stack/read-text.ts";
+import { orFail } from "../shared/target.ts";
 
 /** The largest passphrase file. A passphrase is one line of text. */
 const PASSPHRASE_BYTES_MAX = 4096;
@@ -16,27 +16,44 @@ export interface PassphraseOptions {
   readonly file: string | undefined;
   /** Completes "Cannot …". */
   readonly what: string;
-  /** A new passphrase must be typed twice. */
-  readonly isNew: boolean;
 }
 
-export async function readPassphrase({ file, what, isNew }: PassphraseOptions): Promise<string> {
-  const toError = (reason: string): CommandError => new CommandError(`Cannot ${what}: ${reason}`);
-  if (file !== undefined)
-    return requireNonEmpty(firstLine(file, toError), `${file} is empty`, toError);
-  const given = process.env[VARIABLE];
-  if (given !== undefined) return requireNonEmpty(given, `${VARIABLE} is empty`, toError);
-  if (!process.stdin.isTTY) {
-    throw toError(`a passphrase is required\nUse --passphrase-file FILE, or set ${VARIABLE}.`);
+export interface GivenPassphrase {
+  /** What the user sees. Only this may protect new data. */
+  readonly visible: Result<string, string>;
+  /**
+   * What may open existing data, `visible` first. Up to 0.16.0, a file was read as UTF-8 whatever
+   * its encoding, and its byte order mark was kept.
+   */
+  readonly candidates: readonly string[];
+}
+
+/** For a new backup. */
+export async function readNewPassphrase(options: PassphraseOptions): Promise<string> {
+  const { visible } = await readPassphrase(options, { isNew: true });
+  return orFail(visible, options.what);
+}
+
+/** The passphrases to try on an existing backup. There is at least one. */
+export async function readPassphraseCandidates(
+  options: PassphraseOptions,
+): Promise<readonly string[]> {
+  const { visible, candidates } = await readPassphrase(options, { isNew: false });
+  return candidates.length > 0 ? candidates : [orFail(visible, options.what)];
+}
+
+/** A new passphrase must be typed twice. */
+export async function readPassphrase(
+  { file, what }: PassphraseOptions,
+  { isNew }: { readonly isNew: boolean },
+): Promise<GivenPassphrase> {
+  if (file !== undefined) {
+    return parsePassphraseFile(file, orFail(readBoundedFile(file, PASSPHRASE_BYTES_MAX), what));
   }
-  const typed = requireNonEmpty(
-    await promptHidden("Passphrase: "),
-    "the passphrase is empty",
-    toError,
-  );
-  if (isNew && (await promptHidden("Repeat the passphrase: ")) !== typed)
-    throw toError("the passphrases do not match");
-  return typed;
+
+  const given = process.env[VARIABLE];
+  const visible = given === undefined ? await prompt(isNew) : requireNonEmpty(given, VARIABLE);
+  return { visible, candidates: visible.ok ? [visible.value] : [] };
 }
 
 /** True if `readPassphrase` would not have to prompt. */
@@ -44,25 +61,33 @@ export function hasPassphraseSource(file: string | undefined): boolean {
   return (file ?? process.env[VARIABLE]) !== undefined;
 }
 
-type ToError = (reason: string) => CommandError;
+function parsePassphraseFile(file: string, bytes: Buffer): GivenPassphrase {
+  const text = decodeTextFile(file, bytes);
+  const keep = "Keep a copy of the file as it is, to open the backups that were made with it.";
+  const visible = text.ok
+    ? requireNonEmpty(getFirstLine(text.value), file)
+    : fail(`${text.error}\n${keep}`);
 
-function firstLine(file: string, toError: ToError): string {
-  try {
-    if (statSync(file).size > PASSPHRASE_BYTES_MAX) {
-      throw toError(
-        `${file} is too large for a passphrase (at most ${PASSPHRASE_BYTES_MAX} bytes)`,
-      );
-    }
-    return readFileSync(file, "utf8").split(/\r?\n/, 1)[0] ?? "";
-  } catch (error) {
-    if (error instanceof CommandError) throw error;
-    throw toError(`${file} cannot be read (${formatSystemError(error)})`);
-  }
+  const lines = new Set([visible.ok ? visible.value : "", getFirstLine(bytes.toString("utf8"))]);
+  return { visible, candidates: [...lines].filter((line) => line !== "") };
 }
 
-function requireNonEmpty(text: string, otherwise: string, toError: ToError): string {
-  if (text === "") throw toError(otherwise);
-  return text;
+function getFirstLine(text: string): string {
+  return text.split(/\r?\n/, 1)[0] ?? "";
+}
+
+async function prompt(isNew: boolean): Promise<Result<string, string>> {
+  if (!process.stdin.isTTY) {
+    return fail(`a passphrase is required\nUse --passphrase-file FILE, or set ${VARIABLE}.`);
+  }
+  const typed = requireNonEmpty(await promptHidden("Passphrase: "), "the passphrase");
+  if (!typed.ok || !isNew) return typed;
+  const repeated = await promptHidden("Repeat the passphrase: ");
+  return repeated === typed.value ? typed : fail("the passphrases do not match");
+}
+
+function requireNonEmpty(text: string, source: string): Result<string, string> {
+  return text === "" ? fail(`${source} is empty`) : ok(text);
 }
 
 /** Reads a line from the terminal without echoing it. */

@@ -9,7 +9,11 @@ import {
   locateRepository,
   type OffsiteSnapshot,
 } from "@skein/common/model/offsite";
-import { parseDestination, parseDestinationUrl } from "@skein/common/model/offsite-destination";
+import {
+  isRepositoryPassphrase,
+  parseDestination,
+  parseDestinationUrl,
+} from "@skein/common/model/offsite-destination";
 import {
   downloadClusterBackup,
   joinClusterDownload,
@@ -19,7 +23,7 @@ import { removeAbandonedSessions } from "@skein/common/system/restic/leftovers";
 import { checkPacks } from "@skein/common/system/restic/repair";
 import { readRepositoryId } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
-import { isResticError } from "@skein/common/system/restic/restic-error";
+import { ignoreResticError, isResticError } from "@skein/common/system/restic/restic-error";
 import { listIntactSetSnapshots } from "@skein/common/system/restic/set-history";
 import type { BackupHeader, BackupSource, SetRestore } from "@skein/common/wire/backup";
 import type { ApiClient } from "../../api/client.ts";
@@ -28,7 +32,7 @@ import { formatSize } from "../../output/text.ts";
 import { readTextFile } from "../../stack/read-text.ts";
 import { callRoute } from "../shared/requests.ts";
 import { CommandError, orFail } from "../shared/target.ts";
-import { readPassphrase } from "./passphrase.ts";
+import { readPassphraseCandidates } from "./passphrase.ts";
 import { buildRestoreReport, type FoundSet, type RestoreReport } from "./restore-report.ts";
 import { type BackupChoice, isTakenBy, selectClusterSnapshot } from "./select-backup.ts";
 
@@ -54,11 +58,12 @@ export async function restoreFromDestination(
 ): Promise<{ readonly nodeId: unknown; readonly report: RestoreReport }> {
   // This comes first, so that no later message repeats a URL that has a password in it.
   const what = `restore from ${orFail(parseDestinationUrl(url), "restore the cluster")}`;
-  const destination = await readDestination(url, flags, what);
+  const candidates = await readDestinations(url, flags, what);
   const progress = createProgressLine(process.stderr, true);
   try {
     const workspace = await chooseWorkspace(api);
     await removeAbandonedSessions(workspace.scratch);
+    const destination = await chooseDestination(candidates, workspace);
     return await withRestic(
       locateRepository(destination, CLUSTER_REPOSITORY),
       workspace,
@@ -99,15 +104,33 @@ async function chooseWorkspace(api: ApiClient): Promise<Workspace> {
     : { scratch: process.env["TMPDIR"] || "/var/tmp", isInStateDir: false };
 }
 
-async function readDestination(
+type Candidates = readonly [Destination, ...Destination[]];
+
+/** The destination with each passphrase that may open it. */
+async function readDestinations(
   url: string,
   { credentialsFile, passphraseFile: file }: OffsiteRestoreFlags,
   what: string,
-): Promise<Destination> {
+): Promise<Candidates> {
   const credentials =
     credentialsFile === undefined ? undefined : orFail(readTextFile(credentialsFile), what);
-  const passphrase = await readPassphrase({ file, what, isNew: false });
-  return orFail(parseDestination({ url, credentials, passphrase }), what);
+  const [passphrase, ...others] = await readPassphraseCandidates({ file, what });
+  const parse = (passphrase: string | undefined): Destination =>
+    orFail(parseDestination({ url, credentials, passphrase }), what);
+  return [parse(passphrase), ...others.filter(isRepositoryPassphrase).map(parse)];
+}
+
+/** The first that opens the cluster's repository. The last is not tried: the download does that. */
+async function chooseDestination(
+  [destination, next, ...rest]: Candidates,
+  workspace: Workspace,
+): Promise<Destination> {
+  if (next === undefined) return destination;
+  const access = locateRepository(destination, CLUSTER_REPOSITORY);
+  const id = await withRestic(access, workspace, readRepositoryId).catch(
+    ignoreResticError("wrong-password"),
+  );
+  return id === undefined ? chooseDestination([next, ...rest], workspace) : destination;
 }
 
 async function download(

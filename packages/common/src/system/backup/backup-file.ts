@@ -55,10 +55,13 @@ export async function writeBackup(
   }
 }
 
+/** Returns the passphrase, or several to try in order. */
+type PassphraseReader = () => Promise<string | readonly string[]>;
+
 /** The error completes "Cannot …: " and distinguishes a wrong passphrase from a damaged file. */
 export async function readBackup(
   path: string,
-  passphrase: () => Promise<string>,
+  passphrase: PassphraseReader,
 ): Promise<Result<VerifiedBackupFile, string>> {
   const key = await deriveBackupKey(path, passphrase);
   return key.ok ? openBackup(path, key.value) : key;
@@ -67,7 +70,7 @@ export async function readBackup(
 /** Derives the key for this one file. The key does not reveal the passphrase. */
 export async function deriveBackupKey(
   path: string,
-  passphrase: () => Promise<string>,
+  passphrase: PassphraseReader,
 ): Promise<Result<SealedFileKey, string>> {
   let header: Buffer;
   try {
@@ -75,8 +78,13 @@ export async function deriveBackupKey(
   } catch (error) {
     return fail(`${path} cannot be read (${errorText(error)})`);
   }
-  const key = await deriveSealedFileKey(header, await passphrase());
-  return key.ok ? key : fail(`${path}: ${key.error.reason}`);
+  let reason = "";
+  for (const candidate of [await passphrase()].flat()) {
+    const key = await deriveSealedFileKey(header, candidate);
+    if (key.ok) return key;
+    reason = key.error.reason;
+  }
+  return fail(`${path}: ${reason}`);
 }
 
 /** Verifies the file by reading it to the end. */

@@ -3,6 +3,9 @@ import * as v from "valibot";
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { decodeJson } from "../../schema.ts";
 
+/** Clients look for these words in a manager's error, also in that of an earlier release. */
+export const WRONG_PASSPHRASE = "the passphrase does not open";
+
 type ResticErrorKind =
   | "not-installed"
   | "no-repository"
@@ -82,7 +85,7 @@ export function explainResticFailure(
 ): ResticError {
   let text = failure.errors.map(readErrorLine).join("\n");
   if (/wrong password or no key found/.test(text)) {
-    return new ResticError("wrong-password", `the passphrase does not open ${url}`);
+    return new ResticError("wrong-password", `${WRONG_PASSPHRASE} ${url}`);
   }
   if (/unknown flag: --repository-version|unsupported repository version/.test(text)) {
     const remedy = "Install restic 0.14 or later, from https://restic.net or conda-forge.";
