@@ -36,11 +36,14 @@ export interface ProjectBuildOptions {
   readonly what: string;
 }
 
-/** The project stays as it is, so a development server or `--watch` notices nothing. */
+/**
+ * Returns where `build.root` is in the snapshot. The project stays as it is, so a development
+ * server or `--watch` notices nothing.
+ */
 export async function buildProject(
   build: ProjectBuild,
   options: ProjectBuildOptions,
-): Promise<void> {
+): Promise<string> {
   const { snapshot, what } = options;
   try {
     const previous = findSnapshotToShare(build, snapshot);
@@ -51,7 +54,7 @@ export async function buildProject(
       await removeTree(snapshot);
       failure = await createSnapshot(build, options, undefined);
     }
-    if (failure === undefined) return;
+    if (failure === undefined) return snapshot;
 
     if (options.quiet) printNotice(failure.output.trimEnd());
     throw new Error(`${build.command?.join(" ")} failed (${failure.cause})\n${build.remedy}`);

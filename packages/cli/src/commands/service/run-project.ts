@@ -142,8 +142,9 @@ function prepareBuilds(
     // A build may take minutes, so a cluster that is down is reported first.
     await connectApi(flags, what);
     const snapshot = nameProjectSnapshot(snapshots, build.root);
-    await buildProject(build, { snapshot, stateDir, what, quiet: flags.quiet === true });
-    return build.isBundle ? { bundle: snapshot } : { workdir: join(snapshot, build.member) };
+    const quiet = flags.quiet === true;
+    const root = await buildProject(build, { snapshot, stateDir, what, quiet });
+    return build.isBundle ? { bundle: root } : { workdir: join(root, build.member) };
   };
 
   // An edit during the first build must cause a second one.
