@@ -1,4 +1,5 @@
 /** `skein run .` with projects that write files or are built, static sites, and equal names. */
+import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { dirname, join } from "node:path";
@@ -12,6 +13,7 @@ import {
   pruneProjectSnapshots,
 } from "@skein/cli/local/project-snapshots";
 import { shellQuote } from "@skein/cli/output/text";
+import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import fc from "fast-check";
 import { eventually } from "../support/wait.ts";
@@ -140,6 +142,27 @@ describe("a project on a local cluster", function () {
     await eventually(30_000, "the builds are deleted", async () => {
       expect(await countKept()).to.equal(0);
     });
+  });
+
+  it("is built with Git in a subdirectory of a repository, which stays as it is", async function () {
+    if (spawnSync("git", ["--version"]).status !== 0) skip(this, "it needs git");
+    const build = "git config core.hooksPath .husky; git tag built; git describe --dirty >page";
+    const top = writeProject("repository", {
+      "apps/tagged/package.json": JSON.stringify({ scripts: { build, start: "node server.js" } }),
+      "apps/tagged/server.js": `const page = require("fs").readFileSync("page");
+        require("http").createServer((_, response) => response.end(page)).listen(process.env.PORT)`,
+      other: "",
+    });
+    const sh = async (script: string) => (await shell.run(["sh", "-c", script], { cwd: top })).out;
+    await sh(`git init; git config user.name A; git config user.email a@example.com
+      git add .; git commit -m one; git tag -am v1 v1`);
+    const readFiles = () => sh("find . -type f -exec cksum {} + | sort");
+    const before = await readFiles();
+
+    const printed = await skein("run", join(top, "apps/tagged"));
+    expect((await request(printed, "/")).body).to.equal("v1\n");
+    expect(await readFiles()).to.equal(before);
+    await skein("rm", "tagged");
   });
 
   it("serves a static site, but no dotfile and nothing outside it", async () => {

@@ -3,7 +3,7 @@
  * `npm install` reaches across. Once they are read-only, the next snapshot hard-links to them.
  */
 import fs from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
@@ -17,6 +17,8 @@ export interface ProjectCopy {
   /** A real path, without links. */
   readonly root: string;
   readonly snapshot: string;
+  /** The path in the snapshot that `root` gets. By default it is the snapshot itself. */
+  readonly prefix?: string;
   /** An earlier snapshot of this project, with which it shares the unchanged packages. */
   readonly previous: string | undefined;
   /** It becomes a bundle, and so gets only the files that a bundle may have. */
@@ -32,13 +34,32 @@ export interface CopiedFiles {
   files: number;
   /** The packages' files that were copied, and are still writable. */
   readonly packages: string[];
+  /** The directories below `root` that have a `.git`, such as submodules. Inner ones first. */
+  readonly repositories: string[];
 }
 
-/** Throws the errors of the file system. */
+/** Throws the errors of the file system. The paths in the result are relative to `root`. */
 export function copyProject(copy: ProjectCopy): CopiedFiles {
+  const { prefix = "", previous } = copy;
+  // Only the top is closed. The node opens it to the user of a task.
+  let snapshot = copy.snapshot;
+  makeDirectory(snapshot, 0o700);
+  for (const name of prefix === "" ? [] : prefix.split("/")) {
+    snapshot = join(snapshot, name);
+    makeDirectory(snapshot, 0o755);
+  }
+  return copyTree({ ...copy, snapshot, previous: previous && join(previous, prefix) });
+}
+
+function makeDirectory(path: string, mode: number): void {
+  fs.mkdirSync(encodeFileName(path), mode);
+  fs.chmodSync(encodeFileName(path), mode);
+}
+
+function copyTree(copy: ProjectCopy): CopiedFiles {
   const { root, snapshot, isBundle, excluded, warn } = copy;
   const rules = readBundleIgnoreFile(root, []);
-  const copied: CopiedFiles = { bytes: 0, files: 0, packages: [] };
+  const copied: CopiedFiles = { bytes: 0, files: 0, packages: [], repositories: [] };
 
   const visit = (path: string): void => {
     const [from, to] = [join(root, path), join(snapshot, path)];
@@ -46,23 +67,23 @@ export function copyProject(copy: ProjectCopy): CopiedFiles {
     const isEnvironment = stats.isDirectory() && fs.existsSync(join(from, "pyvenv.cfg"));
     const isKept = !isBundle && (isEnvironment || LOCAL_FILE.test(path));
     const isIgnored = !isKept && rules.ignores(stats.isDirectory() ? `${path}/` : path);
-    if (isIgnored || from === excluded || (isEnvironment && isBundle)) return;
+    // A file or link of this name would lead Git to the user's repository.
+    const leadsBack = basename(path) === ".git" && !stats.isDirectory();
+    if (isIgnored || leadsBack || from === excluded || (isEnvironment && isBundle)) return;
 
     // A virtual environment has its own path in its scripts, so it cannot move.
     if (isEnvironment) fs.symlinkSync(encodeFileName(from), encodeFileName(to));
     else if (stats.isSymbolicLink()) copyLink(copy, path);
-    else if (stats.isDirectory()) copyDirectory(path, 0o755);
+    else if (stats.isDirectory()) copyDirectory(path);
     else if (stats.isFile()) {
       const copyOne = BUNDLE_PACKAGE_PATH.test(path) ? copyPackageFile : copyOwnFile;
       copyOne(copy, path, stats, copied);
     }
   };
 
-  const copyDirectory = (path: string, mode: number): void => {
+  const copyDirectory = (path: string): void => {
     const names = listFileNames(join(root, path));
-    const to = encodeFileName(join(snapshot, path));
-    fs.mkdirSync(to, mode);
-    fs.chmodSync(to, mode);
+    if (path !== "") makeDirectory(join(snapshot, path), 0o755);
     for (const name of names) {
       try {
         visit(join(path, name));
@@ -73,10 +94,10 @@ export function copyProject(copy: ProjectCopy): CopiedFiles {
         else if (code !== "ENOENT") throw error;
       }
     }
+    if (path !== "" && names.includes(".git")) copied.repositories.push(path);
   };
 
-  // Only the top is closed. The node opens it to the user of a task.
-  copyDirectory("", 0o700);
+  copyDirectory("");
   return copied;
 }
 

@@ -1,12 +1,19 @@
 /** Makes a new version of a project: a snapshot, in which the `build` script runs once. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { errorMessage } from "@skein/common/error-message";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
+import {
+  confineGit,
+  copyRepository,
+  findRepository,
+  type Repository,
+} from "../../local/build-repository.ts";
 import { formatSystemError } from "../../local/paths.ts";
-import { copyProject, sealPackages } from "../../local/project-copy.ts";
+import { type CopiedFiles, copyProject, sealPackages } from "../../local/project-copy.ts";
 import { listProjectSnapshots, parseSnapshotPath } from "../../local/project-snapshots.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize, plural } from "../../output/text.ts";
@@ -47,14 +54,15 @@ export async function buildProject(
   const { snapshot, what } = options;
   try {
     const previous = findSnapshotToShare(build, snapshot);
-    let failure = await createSnapshot(build, options, previous);
+    const layout = chooseLayout(build);
+    let failure = await createSnapshot(build, { ...options, ...layout }, previous);
 
     if (previous !== undefined && failure?.isDenied) {
       printNotice("The build may write to its packages, so it gets a new copy of them.");
       await removeTree(snapshot);
-      failure = await createSnapshot(build, options, undefined);
+      failure = await createSnapshot(build, { ...options, ...layout }, undefined);
     }
-    if (failure === undefined) return snapshot;
+    if (failure === undefined) return join(snapshot, layout.prefix);
 
     if (options.quiet) printNotice(failure.output.trimEnd());
     throw new Error(`${build.command?.join(" ")} failed (${failure.cause})\n${build.remedy}`);
@@ -71,6 +79,26 @@ function findSnapshotToShare({ command }: ProjectBuild, snapshot: string): strin
   return listProjectSnapshots(dirname(snapshot)).findLast((each) => each.project === project)?.path;
 }
 
+interface Layout {
+  /** The repository that the project is in. */
+  readonly repository?: Repository;
+  /** The path of `root` in the snapshot. Git needs it to be the same as in the repository. */
+  readonly prefix: string;
+}
+
+function chooseLayout({ root, command }: ProjectBuild): Layout {
+  const repository = command === undefined ? undefined : findRepository(root);
+  if (repository === undefined) return { prefix: "" };
+
+  const prefix = relative(repository.top, root);
+  const isOutside = prefix.split("/")[0] === "..";
+  // A task shares all that is below node_modules, and would get no copy of the project.
+  const isPackage = BUNDLE_PACKAGE_PATH.test(`${prefix}/package.json`);
+  return isOutside || isPackage ? { prefix: "" } : { repository, prefix };
+}
+
+type SnapshotOptions = ProjectBuildOptions & Layout;
+
 interface BuildFailure {
   readonly cause: string;
   /** The end of what it printed. Without --quiet, only of its standard error. */
@@ -81,43 +109,64 @@ interface BuildFailure {
 
 async function createSnapshot(
   build: ProjectBuild,
-  options: ProjectBuildOptions,
+  options: SnapshotOptions,
   previous: string | undefined,
 ): Promise<BuildFailure | undefined> {
-  const packages = copyFiles(build, options, previous);
+  const { packages, repositories } = copyFiles(build, options, previous);
 
   if (build.command !== undefined) {
-    const link = join(options.snapshot, ".git");
-    linkRepository(build.root, link);
+    const copies = copyRepositories(build, options, repositories);
     const failure = await runBuildCommand(build, options);
     if (failure !== undefined) return failure;
-    rmSync(link, { force: true });
+    for (const copy of copies) await removeTree(join(copy, ".git"));
   }
 
-  sealPackages(options.snapshot, packages);
+  sealPackages(join(options.snapshot, options.prefix), packages);
   return undefined;
 }
 
-/** Returns the packages' files that it copied. */
+/** Many builds ask Git for the commit. Returns the directories that got a `.git`. */
+function copyRepositories(
+  { root }: ProjectBuild,
+  { snapshot, repository, prefix }: SnapshotOptions,
+  nested: readonly string[],
+): readonly string[] {
+  const all = nested.map((path) => ({
+    copy: join(snapshot, prefix, path),
+    found: findRepository(join(root, path), confineGit(join(root, path))),
+  }));
+  all.push({ copy: snapshot, found: repository });
+
+  const copies: string[] = [];
+  for (const { copy, found } of all) {
+    // With `!.git` in .skeinignore, the snapshot has a whole copy.
+    if (found === undefined || existsSync(join(copy, ".git"))) continue;
+    copyRepository(found, copy);
+    copies.push(copy);
+  }
+  return copies;
+}
+
 function copyFiles(
   { root, isBundle }: ProjectBuild,
-  { snapshot, stateDir: excluded, quiet }: ProjectBuildOptions,
+  { snapshot, prefix, stateDir: excluded, quiet }: SnapshotOptions,
   previous: string | undefined,
-): readonly string[] {
+): CopiedFiles {
   const progress = createProgressLine(process.stderr, !quiet);
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   try {
     progress.update(`Copying ${root}`);
-    const copy = { root, snapshot, previous, isBundle, excluded, warn };
-    const { bytes, files, packages } = copyProject(copy);
+    const copy = { root, snapshot, prefix, previous, isBundle, excluded, warn };
+    const copied = copyProject(copy);
+    const { bytes, files } = copied;
     if (bytes > WRITABLE_BYTES_MAX || files > WRITABLE_ENTRIES_MAX) {
       warn(
         `Each task first copies ${plural(files, "file")} (${formatSize(bytes)}). ` +
           `To start faster, list caches and data in ${join(root, ".skeinignore")}.`,
       );
     }
-    return packages;
+    return copied;
   } finally {
     progress.done();
     warnings.forEach(printNotice);
@@ -129,16 +178,16 @@ const BUILD_OUTPUT_MAX = 64 * 1024;
 
 async function runBuildCommand(
   { command = [], member, env }: ProjectBuild,
-  { snapshot, quiet }: ProjectBuildOptions,
+  { snapshot, prefix, quiet }: SnapshotOptions,
 ): Promise<BuildFailure | undefined> {
   const [program = "", ...args] = command;
   printNotice(`Building: ${command.join(" ")}`);
 
   // Standard output is for what a script reads.
-  const cwd = join(snapshot, member);
+  const cwd = join(snapshot, prefix, member);
   const child = spawn(program, args, {
     cwd,
-    env: { ...process.env, PWD: cwd, ...env },
+    env: { ...confineGit(snapshot), PWD: cwd, ...env },
     stdio: ["ignore", quiet ? "pipe" : process.stderr.fd, "pipe"],
   });
   let output = "";
@@ -154,10 +203,4 @@ async function runBuildCommand(
   );
   if (cause === undefined) return undefined;
   return { cause, output, isDenied: /EACCES|permission denied/i.test(output) };
-}
-
-/** Many builds ask Git for the commit. Git follows such a file, as it does in a submodule. */
-function linkRepository(root: string, link: string): void {
-  const found = spawnSync("git", ["rev-parse", "--absolute-git-dir"], { cwd: root });
-  if (found.status === 0) writeFileSync(link, `gitdir: ${found.stdout}`);
 }
