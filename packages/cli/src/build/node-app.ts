@@ -1,10 +1,10 @@
 /** Generates a Dockerfile for a Node.js app that has none. */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "@skein/common/decode-text";
 import { errorMessage } from "@skein/common/error-message";
 import { fail, ok, type Result } from "@skein/common/result";
 import * as v from "valibot";
-import { readTextFile } from "../stack/read-text.ts";
 import { chooseNodeVersion } from "./node-version.ts";
 
 /** Files that are reinstalled or usually hold passwords. A .dockerignore can override this. */
@@ -79,22 +79,21 @@ export function generateNodeDockerfile(directory: string): string {
 
 function readVersionFile(directory: string): string {
   const name = [".nvmrc", ".node-version"].find((each) => existsSync(join(directory, each)));
-  return name === undefined ? "" : readText(join(directory, name));
+  return name === undefined ? "" : readText(directory, name);
 }
 
-function readText(path: string): string {
-  const text = readTextFile(path);
-  if (!text.ok) throw new Error(text.error);
+function readText(directory: string, name: string): string {
+  const text = decodeText(readFileSync(join(directory, name)));
+  if (!text.ok) throw new Error(`${name} ${text.error}`);
   return text.value;
 }
 
 /** Without a package.json, the manifest is empty. */
 export function readNodeManifest(directory: string): Result<NodeManifest, string> {
-  const path = join(directory, "package.json");
-  const text = existsSync(path) ? readTextFile(path) : ok("{}");
-  if (!text.ok) return text;
+  const name = "package.json";
   try {
-    return ok(v.parse(manifestSchema, JSON.parse(text.value)));
+    const text = existsSync(join(directory, name)) ? readText(directory, name) : "{}";
+    return ok(v.parse(manifestSchema, JSON.parse(text)));
   } catch (error) {
     return fail(`invalid package.json: ${errorMessage(error)}`);
   }
@@ -109,7 +108,7 @@ function mayStartWithTools(directory: string, manifest: NodeManifest): boolean {
   if (Object.keys(devDependencies).length === 0 && workspaces === undefined) return false;
 
   const procfile = join(directory, "Procfile");
-  const lines = existsSync(procfile) ? readText(procfile).split("\n") : [];
+  const lines = existsSync(procfile) ? readText(directory, "Procfile").split("\n") : [];
   const processes = lines.flatMap((line) => /^[^#:]+:(.*)/.exec(line)?.[1] ?? []);
   const commands = [scripts["prestart"], scripts["start"], ...processes];
   return commands.some((command) => command !== undefined && !RUNS_ONE_FILE.test(command.trim()));
