@@ -144,7 +144,7 @@ describe("a project on a local cluster", function () {
     });
   });
 
-  it("is built with Git in a subdirectory of a repository, which stays as it is", async function () {
+  it("is built with Git below the top of a repository, which stays as it is", async function () {
     if (spawnSync("git", ["--version"]).status !== 0) skip(this, "it needs git");
     const build = "git config core.hooksPath .husky; git tag built; git describe --dirty >page";
     const top = writeProject("repository", {

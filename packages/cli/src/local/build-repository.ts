@@ -70,7 +70,7 @@ export function confineGit(directory: string): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(kept), GIT_CEILING_DIRECTORIES: dirname(directory) };
 }
 
-/** Creates `.git` in `copy`, which has all or some of the files of the repository's working tree. */
+/** Creates `.git` in `copy`, which has all or some files of the repository's working tree. */
 export function copyRepository({ top, gitDir, commonDir }: Repository, copy: string): void {
   const own = join(copy, ".git");
   copyGitDirectory(gitDir, own);

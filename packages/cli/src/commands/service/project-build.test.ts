@@ -13,13 +13,22 @@ const READ = `git diff-index --quiet HEAD || echo changed
   git describe --tags --always --dirty; git log --format=%H; git log --format=%s -- .
   git status --short; git submodule status --recursive -- .`;
 
-/** What builds change. Installers of hooks set the path, or write to where Git says that they are. */
+/** What builds change. Installers of hooks set the path, or ask Git for it. */
 const WRITE = `git submodule -q update --init --recursive
   hooks=$(git rev-parse --git-path hooks); echo exit >"$hooks/pre-commit"
   git config core.hooksPath .husky/_; git tag built; git branch -f other
   echo more >>a; git stash -q; echo new >new; git add new; git commit -qm built
   git submodule -q foreach --recursive 'git tag built; git gc -q --prune=now'
   git worktree prune; git gc -q --prune=now`;
+
+const SETTINGS = `[core]
+fsync = none
+[user]
+name = A
+email = a@example.com
+[protocol "file"]
+allow = always
+`;
 
 describe("the build of a project in a Git repository", () => {
   const usual = process.env;
@@ -73,8 +82,7 @@ describe("the build of a project in a Git repository", () => {
     home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skein-build-")));
     process.env = { PATH: usual["PATH"], HOME: home, GIT_CONFIG_NOSYSTEM: "1" };
     const files = {
-      ".gitconfig":
-        '[core]\nfsync = none\n[user]\nname = A\nemail = a@example.com\n[protocol "file"]\nallow = always\n',
+      ".gitconfig": SETTINGS,
       "user/inner/a": "",
       "user/theme/a": "",
       "user/main/a": "",
