@@ -221,6 +221,14 @@ describe("protections", () => {
     expect(cluster.web.ports.map((port) => port.hostAddress)).to.deep.equal([undefined, "::1"]);
   });
 
+  it("keep a loopback port that the file has always published on 0.0.0.0", async () => {
+    const file = { service: { ports: ["0.0.0.0:81:1", "0.0.0.0:82:2"] } };
+    await accepted(cluster.deploy({}, file));
+    await accepted(cluster.update({ "skein.placement.ports": "0.0.0.0:81:1,[::1]:82:2" }));
+    await accepted(cluster.deploy({}, file));
+    expect(cluster.labels["skein.placement.ports"]).to.equal("0.0.0.0:81:1,[::1]:82:2");
+  });
+
   it("do not keep other labels, or a part of what the file removes", async () => {
     await accepted(cluster.deploy(PASSWORD));
     const others = {

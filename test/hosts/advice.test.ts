@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { COPY_SKEIN, EmulatedHost } from "../support/hosts.ts";
 import { until } from "../support/wait.ts";
-import { ALONE, JOINED, Pi, STAYS_NOTICE } from "./pi.ts";
+import { ALONE, JOINED, OPEN_NOTICE, Pi, STAYS_NOTICE } from "./pi.ts";
 
 const WAIT_MS = 60_000;
 const ADVICE = /^ *(?:Run|[Oo]n the machine of skein up, run): (.*)$/gm;
@@ -26,7 +26,7 @@ for (const layout of [ALONE, ...JOINED]) {
 
     async function complaint(script: string, pattern: RegExp, code = 1): Promise<string> {
       const result = await host.run(script);
-      const said = pi ? result.err.replace(STAYS_NOTICE, "") : result.err;
+      const said = pi ? result.err.replace(STAYS_NOTICE, "").replace(OPEN_NOTICE, "") : result.err;
       expect(said, result.err).to.match(pattern);
       expect(result.code, result.err).to.equal(code);
       return result.err;

@@ -10,12 +10,13 @@ import { COPY_SKEIN } from "../support/hosts.ts";
 import { playDemo, playExperiment } from "../support/lessons.ts";
 import { IS_LONG, selectRows } from "../support/tier.ts";
 import { pause, until } from "../support/wait.ts";
-import { JOINED, JOINED_WORKER, Pi, STAYS_NOTICE } from "./pi.ts";
-import { FIRST_ADDRESS, findAdvice, Reader } from "./reader.ts";
+import { JOINED, JOINED_WORKER, OPEN_NOTICE, Pi, STAYS_NOTICE } from "./pi.ts";
+import { FIRST_ADDRESS, findAdvice, Reader, SECOND_ADDRESS } from "./reader.ts";
 
 const WAIT_MS = 60_000;
 const HELLO = "~/checkout/examples/hello";
 const RUN = "skein run --update-monitor 1s";
+const CURL_REFUSED = 7;
 const NEW_ADDRESS = "192.0.2.11";
 /** It freezes a worker under load, and waits for all nodes. */
 const GATE_EXPERIMENT = "round-robin";
@@ -64,8 +65,11 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
       it("updates a service without a bundle on the laptop's nodes, and says so once", async () => {
         const said = await skein("update --env-add A=1 old 2>&1");
         expect(said.match(STAYS_NOTICE), said).to.have.length(1);
+        expect(said).to.not.match(OPEN_NOTICE);
         expect(await listNodes("old")).to.deep.equal(["worker-1", "worker-2"]);
         await waitFor(laptop, "curl -sS 127.0.0.1:8081", /^Hello from old/);
+        await waitFor(pi.reader, "curl -sS 127.0.0.1:8081", /^Hello from old/);
+        expect((await laptop.try(`curl ${SECOND_ADDRESS}:8081`)).code).to.equal(CURL_REFUSED);
       });
 
       it("gives a Python server with a fixed port its own network, where nft is", async () => {
@@ -115,6 +119,35 @@ for (const layout of selectRows({ full: [JOINED_WORKER], long: JOINED })) {
       expect(await laptop.type(`${run} -- node server.js 2>&1`)).to.not.match(STAYS_NOTICE);
       await waitFor(laptop, "curl -sS 127.0.0.1:8080", / on pi /);
     });
+
+    if (isWhole) {
+      it("opens a port on pi only where its output says so", async () => {
+        const neighbour = await pi.addNeighbour();
+        const ask = (port: number) => `curl -sS -m 10 ${SECOND_ADDRESS}:${port} 2>&1`;
+        const notice = (port: number) => `on pi (${SECOND_ADDRESS}), at port ${port}.`;
+        const ports = "-p 8083:3000 -p 0.0.0.0:8084:3000";
+        const said = await laptop.type(`${RUN} --name own ${ports} node ${HELLO}/server.js 2>&1`);
+        expect(said).to.include(notice(8084));
+        await waitFor(neighbour, ask(8080), /^Hello from web/);
+        await waitFor(neighbour, ask(8084), /^Hello from own/);
+        await waitFor(pi.reader, "curl -sS 127.0.0.1:8083", /^Hello from own/);
+        expect((await neighbour.try(ask(8083))).code).to.equal(CURL_REFUSED);
+        // Unlike a port that is published on 127.0.0.1, it is still at each local node's address.
+        const { nodes } = JSON.parse(await skein("status --json"));
+        const { address } = nodes.find(({ name }: { name: string }) => name === "worker-1");
+        await waitFor(laptop, `curl -sS ${address}:8083`, /^Hello from own/);
+
+        const both = `{127.0.0.1,${SECOND_ADDRESS}}`;
+        for (const reader of isManager ? [laptop, pi.reader] : [laptop]) {
+          expect(await reader.type("skein ls"))
+            .to.include(`127.0.0.1:8083->3000/tcp, ${both}:8084->3000/tcp`)
+            .and.include(`${both}:8080->3000/tcp`);
+        }
+        await skein("update --publish-add 8084:3000 own");
+        await waitFor(neighbour, `${ask(8084)}; echo $?`, new RegExp(`^${CURL_REFUSED}$`, "m"));
+        await skein("rm own");
+      });
+    }
 
     if (IS_LONG) {
       it("keeps skein chaos away from pi", async () => {

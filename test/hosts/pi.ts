@@ -16,9 +16,10 @@ import { numberAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { type EmulatedHost, HOST_CHECKOUT } from "../support/hosts.ts";
 import { until } from "../support/wait.ts";
-import { connectHosts, FIRST_ADDRESS, Reader } from "./reader.ts";
+import { connectHosts, FIRST_ADDRESS, Reader, SECOND_ADDRESS } from "./reader.ts";
 
 const WAIT_MS = 60_000;
+const NEIGHBOUR_ADDRESS = "192.0.2.30";
 
 export interface Layout {
   /** A part of the tests' titles, by which scripts/suites.ts makes a job of each layout. */
@@ -34,10 +35,13 @@ export const JOINED = [JOINED_WORKER, JOINED_MANAGER];
 
 /** The notice that a service without a bundle stays on the laptop. */
 export const STAYS_NOTICE = /^.*\bstay.*--bundle.*\n/gm;
+/** The notice that pi opens a service's ports. */
+export const OPEN_NOTICE = /^.* is open to the network on pi .*\n/gm;
 
 export class Pi {
   readonly reader: Reader;
   readonly #laptop: EmulatedHost;
+  #neighbour: Reader | undefined;
 
   /** Connects it to the laptop. */
   static async start(laptop: EmulatedHost): Promise<Pi> {
@@ -66,7 +70,9 @@ export class Pi {
   /** Runs the line of this message that downloads Skein and joins. */
   async paste(message: string, role = "worker"): Promise<void> {
     const line = /\(cd .*\)/.exec(message)?.[0] ?? "false";
-    expect(await this.reader.type(line)).to.include(`as a ${role}`);
+    expect(await this.reader.type(`${line} 2>&1`))
+      .to.include(`as a ${role}`)
+      .and.include(`Published ports are open to the network at ${SECOND_ADDRESS}`);
   }
 
   /** Runs the commands that the message suggests first, each on the machine that it names. */
@@ -131,8 +137,22 @@ export class Pi {
     }
   }
 
-  stop(): Promise<void> {
-    return this.reader.host.stop();
+  /** Starts a machine outside the cluster, which reaches pi's address by a cable of its own. */
+  async addNeighbour(): Promise<Reader> {
+    const neighbour = await Reader.start("linux");
+    this.#neighbour = neighbour;
+    this.reader.ip(
+      `link add eth1 type veth peer name eth0 netns ${neighbour.host.networkNamespace}`,
+    );
+    this.reader.ip("link set eth1 up");
+    this.reader.ip(`route add ${NEIGHBOUR_ADDRESS} dev eth1`);
+    neighbour.ip(`address add ${NEIGHBOUR_ADDRESS}/24 dev eth0`);
+    neighbour.ip("link set eth0 up");
+    return neighbour;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.reader.host.stop(), this.#neighbour?.host.stop()]);
   }
 
   async #readStatus(): Promise<unknown> {

@@ -209,5 +209,10 @@ export interface ApiPublishedPort {
   readonly PublishedPort?: number;
   /** The one loopback address at which the port answers. Docker does not have it. */
   readonly HostIP?: string;
+  /**
+   * Where a port without `HostIP` answers, in a local cluster that other machines have joined:
+   * 127.0.0.1, and then the addresses of the machines that open it. Docker does not have it.
+   */
+  readonly Addresses?: readonly string[];
   readonly PublishMode?: string;
 }

@@ -27,7 +27,7 @@ export interface StackNameResolver {
 
 export function toServiceSpec(service: StackService, names: StackNameResolver): SpecFields {
   const { deploy } = service;
-  const { ports, labels } = splitPortAddresses(service.ports);
+  const { ports, labels } = splitPortAddresses(service.ports, deploy.labels);
   return omitUndefined({
     Name: `${names.stack}_${service.key}`,
     Labels: { ...deploy.labels, ...labels, ...stackLabels(service, names) },

@@ -2,6 +2,8 @@
 import {
   explainPortAddress,
   formatPortAddressLabel,
+  getPortNumbersKey,
+  parsePortAddressLabel,
   PUBLIC_ADDRESS,
   parsePortAddress,
   readPortNumbers,
@@ -15,10 +17,11 @@ export interface ComposePort {
   readonly TargetPort: number;
   readonly PublishedPort?: number;
   readonly PublishMode: string;
-  /** A loopback address. The Engine API has no such field: see `splitPortAddresses`. */
+  /** A loopback address, or 0.0.0.0. The Engine API has no such field: see `splitPortAddresses`. */
   readonly HostIP?: string;
 }
 
+const ADDRESS_LABEL = "skein.placement.ports";
 const LONG_KEYS = ["name", "mode", "target", "published", "protocol", "app_protocol", "host_ip"];
 /** Protocol names are case-insensitive, as in Docker. */
 const PROTOCOLS = ["tcp", "udp"];
@@ -46,12 +49,13 @@ export function readComposePorts(field: ComposeField): readonly ComposePort[] {
         item.reject(`port ${outside} is already published to target ${other}; choose another`);
       }
       targets.set(outside, target);
-      const { HostIP: address } = ports.get(`${outside}:${target}`) ?? port;
-      if (address !== port.HostIP) {
-        const own = address ?? port.HostIP;
+      const earlier = ports.get(`${outside}:${target}`) ?? port;
+      if (getLoopbackAddress(earlier) !== getLoopbackAddress(port)) {
+        const own = getLoopbackAddress(earlier) ?? getLoopbackAddress(port);
         item.reject(`a port has one address; keep the entry with ${own} and delete the other`);
       }
-      ports.set(`${outside}:${target}`, port);
+      const { HostIP = earlier.HostIP } = port;
+      ports.set(`${outside}:${target}`, HostIP === undefined ? port : { ...port, HostIP });
     }
   }
   return [...ports.values()].sort(
@@ -62,26 +66,39 @@ export function readComposePorts(field: ComposeField): readonly ComposePort[] {
   );
 }
 
-/** The ports as the Engine API has them, and the service label that holds their addresses. */
-export function splitPortAddresses(all: readonly ComposePort[]): {
+export function getLoopbackAddress({ HostIP }: ComposePort): string | undefined {
+  return HostIP === PUBLIC_ADDRESS ? undefined : HostIP;
+}
+
+/**
+ * The ports as the Engine API has them, and the service label that holds their addresses. `written`
+ * is the file's own labels. Its entries stay, unless a port has a loopback address.
+ */
+export function splitPortAddresses(
+  all: readonly ComposePort[],
+  written: Readonly<Record<string, string>> = {},
+): {
   readonly ports: readonly object[];
   readonly labels: Readonly<Record<string, string>>;
 } {
   const addressed = all.flatMap((port) =>
     port.HostIP === undefined ? [] : [{ hostAddress: port.HostIP, ...readPortNumbers(port) }],
   );
-  return {
-    ports: all.map(({ HostIP: _address, ...port }) => port),
-    labels:
-      addressed.length === 0 ? {} : { "skein.placement.ports": formatPortAddressLabel(addressed) },
-  };
+  const ports = all.map(({ HostIP: _address, ...port }) => port);
+  const kept = parsePortAddressLabel(all.some(getLoopbackAddress) ? "" : written[ADDRESS_LABEL]);
+  // The manager refuses a label that does not parse.
+  if (addressed.length === 0 || !kept.ok) return { ports, labels: {} };
+  const listed = new Set(kept.value.map(getPortNumbersKey));
+  const added = addressed.filter((port) => !listed.has(getPortNumbersKey(port)));
+  return { ports, labels: { [ADDRESS_LABEL]: formatPortAddressLabel([...kept.value, ...added]) } };
 }
 
 /** Another address than a loopback one is refused: ignoring it would open the port on more. */
 function readAddress(field: ComposeField, written: string): Pick<ComposePort, "HostIP"> {
-  const address = written === "" ? PUBLIC_ADDRESS : parsePortAddress(written);
+  if (written === "") return {};
+  const address = parsePortAddress(written);
   if (address === undefined) field.reject(explainPortAddress(written));
-  return address === undefined || address === PUBLIC_ADDRESS ? {} : { HostIP: address };
+  return address === undefined ? {} : { HostIP: address };
 }
 
 function shortForm(field: ComposeField): readonly ComposePort[] {

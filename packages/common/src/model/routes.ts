@@ -9,6 +9,7 @@ import { serviceDomainSchema } from "./domain.ts";
 import { ingressOptionsSchema } from "./ingress-options.ts";
 import { networkAddressSchema } from "./network.ts";
 import type { PortSpec } from "./service.ts";
+import { SHARED_LOOPBACK } from "./shared-loopback.ts";
 
 /**
  * Why a backend is used only when there is no better one, least serious reason first.
@@ -81,7 +82,13 @@ const loopbackPortSchema = v.object({
   hostAddress: shortText,
   publishedPort: count,
   targetPort: count,
+  /**
+   * The port was published without an address, by a service that cannot leave the machine of
+   * `skein up`. The nodes of that machine serve it as if it were in `ports` or `udpPorts`.
+   */
+  isLocal: v.exactOptional(v.literal(true)),
 });
+export type LoopbackPort = Decoded<typeof loopbackPortSchema>;
 
 export const serviceRouteSchema = v.object({
   serviceId: id<ServiceId>(),
@@ -97,10 +104,15 @@ export const serviceRouteSchema = v.object({
   loopbackPorts: v.exactOptional(v.array(loopbackPortSchema)),
   /**
    * The service's domains, on ports 80 and 443. Those are not in `ports`, because a worker of an
-   * earlier release would serve them without TLS. `thumbprint` answers ACME challenges.
+   * earlier release would serve them without TLS. `thumbprint` answers ACME challenges. With
+   * `isLocal`, only the machine of `skein up` serves them.
    */
   domain: v.exactOptional(
-    v.object({ ...serviceDomainSchema.entries, thumbprint: v.exactOptional(shortText) }),
+    v.object({
+      ...serviceDomainSchema.entries,
+      thumbprint: v.exactOptional(shortText),
+      isLocal: v.exactOptional(v.literal(true)),
+    }),
   ),
   /** Absent: the defaults. */
   ingress: v.exactOptional(ingressOptionsSchema),
@@ -130,17 +142,24 @@ export type RouteBackend = Decoded<typeof backendSchema>;
 export type RoutePorts = Pick<ServiceRoute, "ports" | "udpPorts" | "loopbackPorts">;
 
 /** Sorts published ports into the lists of a route. The keys are in the schema's order. */
-export function toRoutePorts(published: readonly PortSpec[]): RoutePorts {
+export function toRoutePorts(
+  published: readonly PortSpec[],
+  isLocal: (port: PortSpec) => boolean = () => false,
+): RoutePorts {
   const listPublic = (transport: Transport): ServiceRoute["ports"] =>
     published
-      .filter(({ protocol, hostAddress }) => protocol === transport && hostAddress === undefined)
+      .filter(
+        (port) => port.protocol === transport && port.hostAddress === undefined && !isLocal(port),
+      )
       .map(({ publishedPort, targetPort }) => ({ publishedPort, targetPort }));
   const udpPorts = listPublic("udp");
-  const loopbackPorts = published.flatMap(({ protocol, hostAddress, publishedPort, targetPort }) =>
-    hostAddress === undefined || protocol === "sctp"
-      ? []
-      : [{ protocol, hostAddress, publishedPort, targetPort }],
-  );
+  const loopbackPorts = published.flatMap((port): readonly LoopbackPort[] => {
+    const { protocol, hostAddress, publishedPort, targetPort } = port;
+    if (protocol === "sctp") return [];
+    if (hostAddress !== undefined) return [{ protocol, hostAddress, publishedPort, targetPort }];
+    if (!isLocal(port)) return [];
+    return [{ protocol, hostAddress: SHARED_LOOPBACK, publishedPort, targetPort, isLocal: true }];
+  });
   return {
     ports: listPublic("tcp"),
     ...(udpPorts.length === 0 ? {} : { udpPorts }),

@@ -11,6 +11,7 @@ import { acceptsLoss, listReportedMounts } from "../backups/mount-list.ts";
 import { listEndedProtections } from "../leader/deployments/protections.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
 import { listJoinedMachineWarnings } from "../leader/scheduler/joined-machines.ts";
+import { listJoinedPortNotices } from "../leader/scheduler/joined-ports.ts";
 import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";
 import { isDeepEqual } from "../store/compare.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -53,6 +54,7 @@ export function listServiceWarnings(
     ...risks.map((text) => `warning: ${text}`),
     ...listSharingWarnings(view, specs, removed),
     ...listJoinedMachineWarnings(view, specs),
+    ...listJoinedPortNotices(view, specs),
   ];
 }
 

@@ -11,6 +11,7 @@ import type {
   MessageToDataPlane,
   ServedTable,
 } from "../dataplane/protocol.ts";
+import { applyLocalPorts } from "./local-ports.ts";
 
 /** How long a node's health check fails before the node stops, unless the cluster sets a time. */
 const SHUTDOWN_DELAY_MS = getLabelDefault("skein.ingress.shutdown-delay");
@@ -55,7 +56,7 @@ export class IngressState {
     this.#deps.dataPlane.post({
       kind: "routes",
       ...table,
-      ...(this.#isRemoved && { routes: [] }),
+      routes: this.#isRemoved ? [] : applyLocalPorts(table.routes, this.#deps.config.local),
       ...(publishAddresses && { publishAddresses }),
       ...(ingress && { ingress, isStopping: this.#isStopping, hasAllKeys: this.#hasAllKeys }),
     });

@@ -277,7 +277,16 @@ async function joinAt(
 
   if (issued.role === "manager") warnings.forEach(request.warn);
   if (host !== address) request.warn(`This machine is behind NAT, and advertises ${host}.`);
+  if (issued.portMap !== undefined) request.warn(describeOpenPorts(host));
   return ok(config);
+}
+
+/** The user of a local cluster has seen its ports only on loopback so far. */
+function describeOpenPorts(host: string): string {
+  return (
+    `Published ports are open to the network at ${host}, except those of services that cannot ` +
+    "leave the machine of skein up. skein ls there shows the addresses of each port."
+  );
 }
 
 async function warnOfHiddenRoute(pool: string, { warn }: MembershipRequest): Promise<void> {

@@ -24,8 +24,9 @@ export async function printExposure(
   const last = findLastMappedPort(map, file);
   print(`Other machines can join at ${map.address}, TCP ports ${map.firstPort} to ${last}.`);
   if (flags.advertiseAddr === undefined) return;
-  print("A machine that joins serves all published ports on its own network address.");
-  if (hosts === "") print("On this machine they stay on loopback.");
+  print("A machine that joins opens published ports to its network, except those of services");
+  print("that cannot leave this machine. skein ls shows the addresses of each port.");
+  if (hosts === "") print("On this machine all published ports stay on loopback.");
   printText("\nTo add a worker, run on its machine:\n");
   await printJoinLine(api, "worker", flags);
   print("To run there, a service needs a bundle or an image: use --bundle or --build.");

@@ -27,8 +27,10 @@ export async function printServiceTable(
   const needsStatus = services.some((row) => row.JobStatus ?? row.Endpoint.Ports?.length);
   const status = needsStatus ? await fetchStatus(api) : undefined;
   const fallback = await findFallbackHost(api, services);
-  const host =
-    fallback?.host ?? formatPublishHost(status?.cluster.publishAddresses ?? [PUBLISH_ADVERTISED]);
+  const formatHost = ({ Addresses }: ApiPublishedPort): string => {
+    const addresses = Addresses ?? status?.cluster.publishAddresses ?? [PUBLISH_ADVERTISED];
+    return formatPublishHost(fallback?.host ? addresses.with(0, fallback.host) : addresses);
+  };
   const jobs = new Map(status?.services.map(({ id, job }) => [id, job]));
   const rows = sortServicesByName(services).map((service) => [
     service.ID.slice(0, 12),
@@ -36,7 +38,9 @@ export async function printServiceTable(
     formatReplicas(service, jobs.get(service.ID)),
     formatCommand(service),
     (service.Endpoint.Ports ?? [])
-      .map((port) => `${formatHostPrefix(port.HostIP) || `${host}:`}${formatPort(port)}`)
+      .map(
+        (port) => `${formatHostPrefix(port.HostIP) || `${formatHost(port)}:`}${formatPort(port)}`,
+      )
       .join(", "),
   ]);
   printTable(HEADINGS, rows);

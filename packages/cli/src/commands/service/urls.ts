@@ -1,7 +1,7 @@
 /** The addresses at which a service answers. */
 
 import { isIP } from "node:net";
-import type { ApiService } from "@skein/common/api/objects";
+import type { ApiPublishedPort, ApiService } from "@skein/common/api/objects";
 import { isDomainPort, parseDomainLabel } from "@skein/common/model/domain";
 import { formatPortHost } from "@skein/common/model/port-address";
 import { PUBLISH_ALL, selectListenAddresses } from "@skein/common/model/publish-addresses";
@@ -18,8 +18,9 @@ export function formatServiceUrls(service: ApiService, publicHost: string): stri
   const sources = new Set(readRedirects(labels).map(({ from }) => from));
   const ports = service.Endpoint.Ports ?? [];
   return ports
-    .map(({ HostIP, PublishedPort = 0, PublishMode, Protocol = "tcp" }, at) => {
-      const host = HostIP === undefined ? publicHost : formatPortHost(HostIP);
+    .map((port, at) => {
+      const { PublishedPort = 0, PublishMode, Protocol = "tcp" } = port;
+      const host = choosePortHost(port, publicHost);
       if (domain.ok && isDomainPort({ protocol: Protocol, publishedPort: PublishedPort })) {
         // Port 443 comes first, and again for each further port of the tasks.
         const hosts = at === 0 ? domain.value.hosts.filter((each) => !sources.has(each)) : [];
@@ -33,6 +34,13 @@ export function formatServiceUrls(service: ApiService, publicHost: string): stri
       return `, https://${site}${PublishedPort === 443 ? "" : `:${PublishedPort}`}${path}`;
     })
     .join("");
+}
+
+function choosePortHost({ HostIP, Addresses }: ApiPublishedPort, publicHost: string): string {
+  if (HostIP !== undefined) return formatPortHost(HostIP);
+  // A joined manager does not serve every port at its own address.
+  const isOnlyLoopback = Addresses?.length === 1 && !publicHost.startsWith("127.");
+  return isOnlyLoopback ? "127.0.0.1" : publicHost;
 }
 
 /**

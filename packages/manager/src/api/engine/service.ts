@@ -24,6 +24,7 @@ import type {
 } from "@skein/common/model/service";
 import { findFailedTask } from "@skein/common/model/service";
 import { MISSED_DEADLINE_PREFIX } from "../../leader/orchestrator/update-phase.ts";
+import { findPortAddresses } from "../../leader/scheduler/joined-ports.ts";
 import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { addressesWithPrefix, ingressNetworkId, withPrefixLength } from "./network.ts";
@@ -47,8 +48,8 @@ export interface ServiceRenderOptions {
   /** Adds `UpdateStatus.FailedTask`, which Docker does not have. */
   readonly codes?: boolean;
   readonly counts: ServiceTaskCounts | undefined;
-  /** For the prefix lengths of virtual addresses. */
-  readonly view: Pick<ClusterView, "cluster" | "networks">;
+  /** For the addresses of ports, and the prefix lengths of virtual addresses. */
+  readonly view: ClusterView;
 }
 
 export function serviceToEngine(service: Service, view: ServiceRenderOptions): ApiService {
@@ -68,7 +69,7 @@ export function serviceToEngine(service: Service, view: ServiceRenderOptions): A
     ...(previous === undefined ? {} : { PreviousSpec: serviceSpecToEngine(previous, view.listed) }),
     Endpoint: {
       Spec: ports.length === 0 && vips.length === 0 ? {} : (sent.EndpointSpec ?? {}),
-      ...(ports.length === 0 ? {} : { Ports: ports.map(portToEngine) }),
+      ...(ports.length === 0 ? {} : { Ports: listEndpointPorts(service, view.view) }),
       ...(vips.length === 0 ? {} : { VirtualIPs: vips }),
     },
     ...(update === undefined ? {} : { UpdateStatus: updateStatus(update, view.codes) }),
@@ -102,6 +103,14 @@ export function serviceSpecToEngine(spec: ServiceSpec, listed: boolean): EngineS
   const container = { Image: image, ...task.ContainerSpec };
   const shown = listed ? { ...container, Image: image } : container;
   return { ...engine, TaskTemplate: { ...task, ContainerSpec: shown } };
+}
+
+function listEndpointPorts({ spec, ports }: Service, view: ClusterView): ApiPublishedPort[] {
+  const listAddresses = findPortAddresses(view, spec);
+  return ports.map((port) => {
+    const Addresses = listAddresses(port);
+    return Addresses === undefined ? portToEngine(port) : { ...portToEngine(port), Addresses };
+  });
 }
 
 export function portToEngine(port: PortSpec): ApiPublishedPort {

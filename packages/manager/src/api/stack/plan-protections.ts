@@ -4,7 +4,7 @@
  */
 
 import { escapeDollars } from "@skein/common/compose/interpolate";
-import { splitPortAddresses } from "@skein/common/compose/ports";
+import { getLoopbackAddress, splitPortAddresses } from "@skein/common/compose/ports";
 import type { StackService } from "@skein/common/compose/service";
 import { readComposeStack } from "@skein/common/compose/stack";
 import { findLabelRow, isLabelOn } from "@skein/common/model/labels/read";
@@ -12,7 +12,9 @@ import type { Labels } from "@skein/common/model/labels/row";
 import { splitLabelList } from "@skein/common/model/labels/values";
 import {
   formatAddressedPort,
+  getPortNumbersKey,
   listOpenedPorts,
+  parseAddressedPort,
   readPortNumbers,
 } from "@skein/common/model/port-address";
 import type { Service } from "@skein/common/model/service";
@@ -79,7 +81,8 @@ function mergeLabel(
   const isWidened =
     label === "skein.http.basic-auth.paths" && !(label in file) && added.length < entries.length;
   if (added.length === 0 || isWidened) return undefined;
-  const all = [...listEntries(file, label), ...added];
+  const written = listEntries(file, label);
+  const all = [...(isPorts ? omitSamePorts(written, added) : written), ...added];
   // The text stays, or a deployment of the same file would change the spec (K1).
   const isSame = isDeepEqual(all.toSorted(), entries.toSorted());
   const text = (isSame && current[label]) || all.join();
@@ -90,6 +93,16 @@ function mergeLabel(
     : `deploy.labels: { ${label}: ${JSON.stringify(escapeDollars(rename("key")))} }`;
   const conflict = label in file ? findMergeConflict(label, isSame ? [] : all) : undefined;
   return { label, value: rename("name"), line, conflict };
+}
+
+/** A port has one address, so a kept loopback address replaces the file's 0.0.0.0. */
+function omitSamePorts(entries: readonly string[], kept: readonly string[]): readonly string[] {
+  const toKey = (entry: string): string => {
+    const port = parseAddressedPort(entry);
+    return port.ok ? getPortNumbersKey(port.value) : entry;
+  };
+  const keys = new Set(kept.map(toKey));
+  return entries.filter((entry) => !keys.has(toKey(entry)));
 }
 
 function findMergeConflict(label: string, merged: readonly string[]): string | undefined {
@@ -110,7 +123,7 @@ function findStackSecret({ revisions, files }: ProtectionInput, name: string) {
 /** A port that the file does not publish is closed, and needs no protection. */
 function listExposedPorts({ found, wanted }: ProtectionInput): readonly string[] {
   const after = wanted.ports.map((port) => ({
-    hostAddress: port.HostIP,
+    hostAddress: getLoopbackAddress(port),
     ...readPortNumbers(port),
   }));
   return listOpenedPorts(found.spec.ports, after).map(({ old }) => formatAddressedPort(old));
@@ -144,7 +157,7 @@ function readServices(revision: StackRevision): readonly StackService[] {
 }
 
 function readFileLabels({ deploy, ports }: StackService): Labels {
-  return { ...deploy.labels, ...splitPortAddresses(ports).labels };
+  return { ...deploy.labels, ...splitPortAddresses(ports, deploy.labels).labels };
 }
 
 function listEntries(labels: Labels, label: string): readonly string[] {

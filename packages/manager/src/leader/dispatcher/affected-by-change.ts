@@ -2,13 +2,14 @@
 import { unreachable } from "@skein/common/assert";
 import { type NodeId, nodeId, type ServiceId, serviceId, type TaskId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { Secret } from "@skein/common/model/secret";
 import type { Task } from "@skein/common/model/task";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
+import { listJoinedNodes } from "../scheduler/joined-machines.ts";
 import { mayChangeOwner } from "../volumes/sets/holds.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { ignoresStopSignal } from "./last-tasks.ts";
@@ -120,7 +121,10 @@ function taskChanged(
   const task = after ?? before;
   if (task === undefined) return;
   const isRouted = routeFingerprint(before) !== routeFingerprint(after);
-  if (isRouted || mayHaveStoppedTasks(view, task.serviceId)) listener.route(task.serviceId);
+  // Which ports a joined machine opens depends on where tasks have run.
+  const mayMovePorts = listJoinedNodes(view).length > 0;
+  if (isRouted || mayMovePorts || mayHaveStoppedTasks(view, task.serviceId))
+    listener.route(task.serviceId);
   if (before?.nodeId !== undefined) listener.assignment(before.nodeId, task.id);
   if (after?.nodeId !== undefined && after.nodeId !== before?.nodeId) {
     listener.assignment(after.nodeId, task.id);
@@ -146,9 +150,21 @@ function nodeChanged(
   if (isRelabelled || nodeRouteFingerprint(before) !== nodeRouteFingerprint(after)) {
     for (const task of view.tasksOfNode(node)) listener.route(task.serviceId);
   }
+  if (mayChangeLocalPorts(view, { before, after })) {
+    for (const service of view.services.list()) listener.route(service.id);
+  }
   for (const route of [before, after].flatMap(listAttachmentRouteIds)) listener.route(route);
   if (isRelabelled) listener.assignments(node);
   listener.node(node, after);
+}
+
+/** In a local cluster, any node may decide whether a service can leave (joined-ports.ts). */
+function mayChangeLocalPorts(view: ClusterView, { before, after }: Rows<Node>): boolean {
+  if (listJoinedNodes(view).length > 0) return true;
+  // The change may have taken away the last joined machine, or the last local node.
+  if (before === undefined) return false;
+  if (after !== undefined) return isLocalNode(before) !== isLocalNode(after);
+  return isLocalNode(before) || view.nodes.list().some(isLocalNode);
 }
 
 function nodeRouteFingerprint(node: Node | undefined): string {

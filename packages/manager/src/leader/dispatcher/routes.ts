@@ -40,6 +40,7 @@ import { awaitsPorts } from "../../store/ports.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isOnTrial } from "../orchestrator/trial.ts";
+import { matchLocalPorts } from "../scheduler/joined-ports.ts";
 import type { TableSource } from "./broadcast-table.ts";
 import { isListedUntilKill } from "./last-tasks.ts";
 import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
@@ -71,7 +72,8 @@ export function listRoutes(view: ClusterView): readonly ServiceRoute[] {
 /** Returns undefined if the service is removed, or has neither published ports nor DNS names. */
 function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefined {
   if (service.removed === true || awaitsPorts(service)) return undefined;
-  const ports = toRoutePorts(listIngressPorts(service));
+  const isLocal = matchLocalPorts(view, service.spec);
+  const ports = toRoutePorts(listIngressPorts(service), isLocal);
   const names = buildDnsNames(view, service);
   const hasPorts = hasPublishedPorts(ports) || service.spec.domain !== undefined;
   if (!hasPorts && names === undefined) return buildLabelRoute(service);
@@ -82,7 +84,7 @@ function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefin
   const suspects = as(serving, "suspect");
   const named = names === undefined ? {} : { names };
   const { name } = service.spec;
-  const options = { ...domainField(view, service), ...ingressField(service) };
+  const options = { ...domainField(view, service, isLocal), ...ingressField(service) };
   const base = { serviceId: service.id, name, ...ports, ...options, ...named };
   // The keys are in the schema's order, because the leader signs the route's JSON text.
   return {
@@ -100,11 +102,16 @@ function buildLabelRoute(service: Service): ServiceRoute | undefined {
   return { serviceId, name: spec.name, ports: [], ...ingressField(service), backends: [] };
 }
 
-function domainField(view: ClusterView, service: Service): Pick<ServiceRoute, "domain"> {
+function domainField(
+  view: ClusterView,
+  service: Service,
+  isLocal: (port: PortSpec) => boolean,
+): Pick<ServiceRoute, "domain"> {
   const { domain } = service.spec;
   if (domain === undefined) return {};
   const thumbprint = listAcmeHosts(service).length > 0 ? readAccountThumbprint(view) : undefined;
-  return { domain: { ...domain, ...(thumbprint === undefined ? {} : { thumbprint }) } };
+  const mark = service.spec.ports.filter(isDomainPort).some(isLocal) && { isLocal: true as const };
+  return { domain: { ...domain, ...(thumbprint === undefined ? {} : { thumbprint }), ...mark } };
 }
 
 function listIngressPorts(service: Service): readonly PortSpec[] {

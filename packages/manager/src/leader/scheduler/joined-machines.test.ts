@@ -5,9 +5,12 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import { explainNodeEligibility } from "../../api/explain/placement.ts";
 import { explainUnavailableNodes } from "../../api/status/unavailable-nodes.ts";
+import { listRoutes } from "../dispatcher/routes.ts";
+import { notifyDispatcherOfChange } from "../dispatcher/affected-by-change.ts";
 import { getRollout } from "../orchestrator/rollout.ts";
 import { SmallCluster, serviceSpec, taskSpec } from "../orchestrator/small-cluster.testing.ts";
 import { listJoinedMachineWarnings, needLocalFiles } from "./joined-machines.ts";
+import { findPortAddresses, listJoinedPortNotices } from "./joined-ports.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const using = (process: object) => ({ process: { ...taskSpec().process, ...process } });
@@ -273,5 +276,116 @@ describe("scheduler: machines that have joined a local cluster", () => {
     const [first, second] = listJoinedMachineWarnings(laptop("pi").view, specs);
     expect(first).to.match(/the files of a, so .*--bundle/);
     expect(second).to.match(/the files of b, so .*--build before the directory$/);
+  });
+});
+
+describe("the published ports of a local cluster that a machine has joined", () => {
+  const PORT = { protocol: "tcp", mode: "ingress", publishedPort: 8080, targetPort: 80 } as const;
+  const VOLUME = { ...BUNDLE, mounts: [{ kind: "volume", source: "data", target: "/x" }] };
+  const on = (name: string) => ({ constraints: [`node.hostname==${name}`] });
+  const publishOn = (entry: string) => ({ labels: { "skein.placement.ports": entry } });
+
+  /** Checks that the serving table, the API and the notices agree. */
+  function isOpen(state: SmallCluster): boolean {
+    const { spec, ports } = state.service("web");
+    const [route] = listRoutes(state.view);
+    const open = route?.ports.length === 1;
+    expect(route?.loopbackPorts?.[0]?.hostAddress).to.equal(open ? undefined : "127.0.0.1");
+    const addresses = findPortAddresses(state.view, spec)(must(ports[0], "a port"));
+    const outside = open ? [state.node("pi").description.address] : [];
+    expect(addresses).to.deep.equal(["127.0.0.1", ...outside]);
+    expect(listJoinedPortNotices(state.view, [spec])).to.have.length(open ? 1 : 0);
+    return open;
+  }
+
+  for (const [what, change, open] of [
+    ["a program without a bundle", {}, false],
+    ["a bind mount", { task: using({ ...BUNDLE, ...bind("/home/me") }) }, false],
+    ["a constraint to the laptop", { task: { ...using(BUNDLE), ...on("w1") } }, false],
+    ["a bundle", { task: using(BUNDLE) }, true],
+    ["a program that may spread", { labels: SPREAD }, true],
+    ["a program that is constrained to pi", { task: on("pi") }, true],
+    ["a volume on pi", { task: { ...using(VOLUME), ...on("pi") } }, true],
+    ["a global service with a volume", { task: using(VOLUME), mode: GLOBAL }, true],
+    ["0.0.0.0", publishOn("0.0.0.0:8080:80"), true],
+    [
+      "0.0.0.0 without a number",
+      { ...publishOn("0.0.0.0::80"), ports: [{ ...PORT, publishedPort: 0 }] },
+      true,
+    ],
+  ] as const) {
+    it(`are ${open ? "open" : "closed"} there for ${what}`, () => {
+      const state = laptop("pi");
+      state.create("web", { ports: [PORT], ...change });
+      state.converge();
+      expect(isOpen(state)).to.equal(open);
+    });
+  }
+
+  it("are closed there for a volume that was on the laptop before", () => {
+    const state = laptop();
+    state.create("web", { ports: [PORT], task: using(VOLUME) });
+    state.converge();
+    state.join("pi");
+    expect(isOpen(state)).to.equal(false);
+  });
+
+  it("are closed there, with a notice, until a new volume has a node", () => {
+    const state = laptop("pi");
+    state.create("web", { ports: [PORT], task: using(VOLUME) });
+    expect(listRoutes(state.view)[0]?.ports).to.deep.equal([]);
+    const [notice] = listJoinedPortNotices(state.view, [state.service("web").spec]);
+    expect(notice).to.include("port 8080 if a task of it runs on a joined machine");
+  });
+
+  it("include a domain's, unless one of them is published on 0.0.0.0", () => {
+    const ports = [443, 80].map((publishedPort) => ({ ...PORT, publishedPort }));
+    const domain = { hosts: ["shop.example"], targetPort: 80 };
+    const marks = [{}, publishOn("0.0.0.0:443:80")].map((change) => {
+      const state = laptop("pi");
+      state.create("web", { ports, domain, ...change });
+      return listRoutes(state.view)[0]?.domain?.isLocal;
+    });
+    expect(marks).to.deep.equal([true, undefined]);
+  });
+
+  it("are sent again when the first machine joins, and when the last leaves", () => {
+    const listMarked = (state: SmallCluster, rows: { before?: Node; after?: Node }) => {
+      const marked: string[] = [];
+      const ignore = () => undefined;
+      const change = {
+        table: "node",
+        action: "update",
+        id: "pi",
+        index: state.view.index,
+        before: undefined,
+        after: undefined,
+      } as const;
+      notifyDispatcherOfChange(
+        state.view,
+        { ...change, ...rows },
+        {
+          route: (id) => marked.push(id),
+          assignment: ignore,
+          assignments: ignore,
+          node: ignore,
+        },
+      );
+      return marked;
+    };
+    const [joined, alone] = [laptop("pi"), laptop()];
+    for (const state of [joined, alone]) state.create("web", { ports: [PORT] });
+    expect(listMarked(joined, { after: joined.node("pi") })).to.have.length(1);
+    expect(listMarked(alone, { before: joined.node("pi") })).to.have.length(1);
+  });
+
+  it("are as before without a joined machine, and on servers", () => {
+    const servers = new SmallCluster();
+    servers.join("w1");
+    for (const state of [laptop(), servers]) {
+      state.create("web", { ports: [PORT] });
+      expect(listRoutes(state.view)[0]?.ports).to.have.length(1);
+      expect(listJoinedPortNotices(state.view, [state.service("web").spec])).to.deep.equal([]);
+    }
   });
 });

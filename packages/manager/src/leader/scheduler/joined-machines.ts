@@ -36,6 +36,11 @@ function groupNodes(view: ClusterView): NodeGroups {
   return { local, joined };
 }
 
+/** Empty unless this is a local cluster. */
+export function listJoinedNodes(view: ClusterView): readonly Node[] {
+  return groupNodes(view).joined;
+}
+
 /** True for a program without an image or a bundle, and for a bind mount of the user's files. */
 function usesNodeFiles({ process: { image, mounts = [] } }: TaskSpec): boolean {
   return (
@@ -48,13 +53,16 @@ function staysLocal({ labels, task }: ServiceSpec): boolean {
   return labels["skein.stay-local"] === "true" || usesNodeFiles(task);
 }
 
+function fitsNode(view: ClusterView, task: TaskSpec, node: Node): boolean {
+  return matchesPlacement(task, node) && !isExcludedByReservation(view, node, task.constraints);
+}
+
 /**
  * The joined machines that the service stays away from, among those that it would be placed on.
  * That is none if its constraints leave no local node, and never one on which it has run.
  */
 function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec): readonly Node[] {
-  const fits = (node: Node): boolean =>
-    matchesPlacement(task, node) && !isExcludedByReservation(view, node, task.constraints);
+  const fits = (node: Node): boolean => fitsNode(view, task, node);
   const { local, joined } = groupNodes(view);
   // Every scheduler run asks for each waiting service, so the few local nodes are checked first.
   if (labels["skein.stay-local"] === "false" || !local.some(fits)) return [];
@@ -63,6 +71,17 @@ function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec
     runningSince !== undefined &&
     usesNodeFiles(spec) === usesNodeFiles(task);
   return joined.filter((node) => fits(node) && !view.tasksOfNode(node.id).some(hasRun));
+}
+
+/**
+ * The joined machines that the service's constraints and files allow. A machine counts once it has
+ * described itself, because constraints depend on that.
+ */
+export function listUsableJoinedNodes(view: ClusterView, spec: ServiceSpec): readonly Node[] {
+  const avoided = staysLocal(spec) ? listAvoidedNodes(view, spec) : [];
+  return listJoinedNodes(view)
+    .filter((node) => node.description.engineVersion !== "" && !avoided.includes(node))
+    .filter((node) => fitsNode(view, spec.task, node));
 }
 
 /** Undefined if every node that fits the service may be expected to have its files. */
