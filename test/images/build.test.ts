@@ -1,5 +1,6 @@
 /** Builds on a real node, by `skein` and by the docker CLI, as root and as an ordinary user. */
 import { execFileSync } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
@@ -16,11 +17,12 @@ import { BuildBench, checkBuildSupport } from "./support/build-bench.ts";
 import { tinyLayer } from "./support/tiny-image.ts";
 
 const IS_ROOT = process.getuid?.() === 0;
+const NAME_SERVER = "127.0.53.53";
 let bench: BuildBench;
 
-function useBench(uid?: number): void {
+function useBench(uid?: number, nameServer?: string): void {
   before(() => {
-    bench = new BuildBench(uid);
+    bench = new BuildBench(uid, nameServer);
     return bench.up();
   });
   after(() => bench.down());
@@ -41,6 +43,8 @@ describe("a build", function () {
     it("stores deletions, links and the work of another user", storesChanges);
     it("mounts secrets, caches and the context, and keeps none in the image", mounts);
     it("lists, exports and commits a container's files", commitsContainer);
+    it("reaches the machine's loopback only in the host's network", isolatesSteps);
+    it("reaches a proxy on loopback at its address and port only", reachesProxy);
 
     it("copies by Docker's rules, and follows links as the image sees them", async () => {
       const context = from(
@@ -242,10 +246,27 @@ describe("a build", function () {
 
   describe("as an ordinary user (needs root to become one)", function () {
     if (!IS_ROOT) skipSuite(this, "it needs root");
-    useBench(18_419);
+    useBench(18_419, NAME_SERVER);
     it("stores deletions, links and the work of another user", storesChanges);
     it("mounts secrets, caches and the context, and keeps none in the image", mounts);
     it("lists, exports and commits a container's files", commitsContainer);
+    it("reaches the machine's loopback only in the host's network", isolatesSteps);
+    it("reaches a proxy on loopback at its address and port only", reachesProxy);
+
+    it("resolves names through a server on the machine's loopback", async () => {
+      const server = createSocket("udp4").bind(53, NAME_SERVER);
+      // The reply repeats the question, and adds one record for it: 192.0.2.7.
+      server.on("message", (query, from) => {
+        const header = Buffer.from("81800001000100000000", "hex");
+        const question = query.subarray(12, query.indexOf(0, 12) + 5);
+        const record = Buffer.from("c00c000100010000003c0004c0000207", "hex");
+        server.send([query.subarray(0, 2), header, question, record], from.port, from.address);
+      });
+      await once(server, "listening");
+      const context = from("RUN nslookup -type=a mirror.example");
+      const { printed } = await bench.build(context).finally(() => server.close());
+      expect(printed.join("\n")).to.include("192.0.2.7");
+    });
 
     it("counts its cache in the disk usage, and leaves nothing in a pruned one", async () => {
       const usage = async () => (await bench.cluster.request("GET /system/df")).body;
@@ -379,4 +400,58 @@ function builderAbove(pid: number): number | undefined {
   if (procFile(pid, "cmdline").includes("builder.mjs")) return pid;
   const parent = Number(/^PPid:\s+(\d+)/m.exec(procFile(pid, "status"))?.[1]);
   return parent > 1 ? builderAbove(parent) : undefined;
+}
+
+/** Serves "reached" at each address, on one port, while `use` runs. */
+async function withServers(addresses: readonly string[], use: (port: number) => Promise<void>) {
+  const port = await findFreePort();
+  const servers = addresses.map((address) =>
+    createServer((_request, response) => response.end("reached\n")).listen(port, address),
+  );
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  await use(port).finally(() => servers.map((server) => server.close()));
+}
+
+const tryGet = (host: string, port: number) =>
+  `wget -Y off -qO- http://${host}:${port}/ 2>/dev/null || echo refused`;
+
+async function isolatesSteps(): Promise<void> {
+  await withServers(["127.0.0.1"], async (port) => {
+    const get = tryGet("127.0.0.1", port);
+    const context = from(`RUN ${get}\nRUN --network=host ${get}\nRUN --network=none ${get}`);
+    for (const [mode, expected] of [
+      ["default", "refused reached refused"],
+      ["host", "reached reached refused"],
+      ["none", "refused refused refused"],
+    ] as const) {
+      const { printed } = await bench.build(context, "--no-cache", "--network", mode);
+      expect(printed.join(" "), mode).to.equal(expected);
+    }
+
+    const fail = async (step: string) => (await bench.cluster.attempt("build", from(step))).err;
+    expect(await fail(`RUN wget http://localhost:${port}/`)).to.include("--network host");
+    expect(await fail("RUN false")).to.not.include("--network");
+  });
+  await withServers(["0.0.0.0"], async (port) => {
+    const context = from(`RUN ${tryGet("machine", port)}`);
+    const { printed } = await bench.build(context, "--add-host", "machine:host-gateway");
+    expect(printed).to.deep.equal(["reached"]);
+  });
+}
+
+async function reachesProxy(): Promise<void> {
+  await withServers(["127.0.0.1", "127.0.0.2"], (port) =>
+    withServers(["127.0.0.1"], async (other) => {
+      const context = from(`ENV https_proxy=http://127.0.0.1:${other}
+        RUN wget -qO- http://outside.example/
+        RUN ${tryGet("127.0.0.2", port)}; ${tryGet("127.0.0.1", other)}
+        RUN --network=none ${tryGet("127.0.0.1", port)}`);
+      const args = [`http_proxy=http://localhost:${port}`, `NO_PROXY=127.0.0.1:${other}`];
+      const { printed } = await bench.build(
+        context,
+        ...args.flatMap((arg) => ["--build-arg", arg]),
+      );
+      expect(printed.join(" ")).to.equal("reached refused refused refused");
+    }),
+  );
 }

@@ -159,8 +159,7 @@ export class ReachCluster {
 
   reaches(source: string, target: Target, transport: string): Promise<boolean> {
     const [own, port] = this.#locate(target);
-    const isOnNode = source === "node" || source === "build";
-    const host = target === "private" && isOnNode ? "127.0.0.1" : own;
+    const host = target === "private" && source === "node" ? "127.0.0.1" : own;
     const options = { host, port, transport, timeoutMs: SILENCE_MS };
     return this.probe(source === "node" ? "first" : source).call("probe", options);
   }
@@ -174,11 +173,7 @@ export class ReachCluster {
       targets.flatMap((target) =>
         ["tcp", "udp"].map((transport) => ({
           name: `${source} to ${target} over ${transport}`,
-          isAllowed: isReachable(
-            (source === "build" ? "node" : source) as Source,
-            target,
-            this.#plane,
-          ),
+          isAllowed: isReachable(source as Source, target, this.#plane),
           run: () => this.reaches(source, target, transport),
         })),
       ),

@@ -31,9 +31,18 @@ export class BuildBench {
   readonly cluster: LocalCluster;
   readonly #root = fs.mkdtempSync(join(tmpdir(), "skein-contexts-"));
 
-  constructor(uid?: number) {
-    this.cluster = new LocalCluster("build", uid);
+  /** `nameServer` replaces the servers in the node's resolv.conf, which needs root. */
+  constructor(uid?: number, nameServer?: string) {
+    const inside = nameServer === undefined ? [] : this.#replaceResolvConf(nameServer);
+    this.cluster = new LocalCluster("build", uid, inside);
     fs.chmodSync(this.#root, 0o755);
+  }
+
+  #replaceResolvConf(nameServer: string): readonly string[] {
+    const file = join(this.#root, "resolv.conf");
+    fs.writeFileSync(file, `nameserver ${nameServer}\n`, { mode: 0o644 });
+    const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
+    return ["unshare", "--mount", "sh", "-c", script, file];
   }
 
   /** Starts the cluster and builds the image `base`. */

@@ -20,6 +20,7 @@ export interface BuildContextSource {
   readonly file?: string | undefined;
   /** The text of the Dockerfile, instead of a file. */
   readonly inline?: string | undefined;
+  readonly secrets?: ReadonlyMap<string, Uint8Array>;
 }
 
 export interface BuildContext {
@@ -49,7 +50,7 @@ const SMALL_FILE_BYTES_MAX = 1024 * 1024;
  * called for each entry that is sent.
  */
 export function readBuildContext(
-  { directory, file, inline }: BuildContextSource,
+  { directory, file, inline, secrets }: BuildContextSource,
   kept?: ReadonlySet<unknown>,
   isKey?: (name: string) => boolean,
 ): BuildContext {
@@ -59,7 +60,7 @@ export function readBuildContext(
   const path = file ?? findDockerfile(directory);
   if (path !== undefined && !fs.existsSync(path)) throw new Error(`${path} does not exist`);
   const written = inline ?? readOptionalText(path);
-  const dockerfile = written ?? generateNodeDockerfile(directory);
+  const dockerfile = written ?? generateNodeDockerfile(directory, secrets?.get("npmrc"));
   const ignoreFiles = [
     `${path ?? join(directory, "Dockerfile")}.dockerignore`,
     join(directory, ".dockerignore"),

@@ -115,7 +115,8 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
     const traffic = parseTrafficMetrics(await deps.metricsText());
     return json({ wall: Date.now(), ...traffic });
   },
-  "image-build": ({ builder }, request) => builder.build(request),
+  "image-build": ({ builder, standalone }, request) =>
+    builder.build(request, standalone.openBuildNetwork),
   "build-session": (_deps, request) => acceptBuildSession(request),
   "build-prune": ({ builder }, request) => builder.prune(request),
   "build-stamps": ({ builder }, request) => builder.listStamps(request),

@@ -19,6 +19,7 @@ export const NO_STANDALONE_CONTAINERS: ContainerDeps["standalone"] = {
     execSettings: () => ({ oomScoreAdj: 0, cgroups: [], env: {} }),
     directory: (task) => `/nowhere/${task}`,
   },
+  openBuildNetwork: () => Promise.resolve({ state: { kind: "absent" } }),
   cgroups: {
     cpuDirectory: undefined,
     findFolder: () => undefined,

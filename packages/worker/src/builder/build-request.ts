@@ -1,6 +1,7 @@
 /** Reads the parameters and headers of `POST /build` and `/build/prune`. Throws `BuildError`. */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
+import { HOST_GATEWAY } from "@skein/common/api/container-mounts";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { BUILD_SECRETS_HEADER } from "@skein/common/dockerfile/request";
 import { parseDuration } from "@skein/common/duration";
@@ -39,9 +40,6 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
   const contextId = /^context-\w+$/.exec(text("remote"))?.[0];
   if (isSet("remote") && !contextId)
     throw new BuildError("a remote context is not supported\nBuild from a local directory.");
-  if (!/^(|default|bridge|host|none)$/.test(text("networkmode"))) {
-    throw new BuildError("--network must be host or none, because steps use the node's network");
-  }
   if (!/^(linux\/\w+(\/\w+)?)?$/.test(text("platform"))) {
     throw new BuildError(`${text("platform")} is not a platform such as linux/amd64`);
   }
@@ -64,7 +62,7 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
         .filter((host) => host !== "")
         .map(parseExtraHost),
       usesCache: !isSet("nocache"),
-      isOffline: text("networkmode") === "none",
+      network: parseNetworkMode(text("networkmode")),
     },
     isQuiet: isSet("q"),
     isBuildKit: text("version") === "2",
@@ -96,11 +94,16 @@ function parseTag(name: string): string {
   throw new BuildError(`invalid tag "${name}": expected name or name:tag, with a lower-case name`);
 }
 
-function parseExtraHost(entry: string): string {
-  const [, name, written = ""] = /^([\w.-]+)[:=](.*)$/.exec(entry) ?? [];
-  const address = written === "host-gateway" ? "127.0.0.1" : written;
-  if (isIP(address) === 0) throw new BuildError(`invalid host "${entry}": expected name:address`);
-  return `${address} ${name}`;
+function parseNetworkMode(mode: string): BuildOptions["network"] {
+  if (mode === "host" || mode === "none") return mode;
+  if (["", "default", "bridge"].includes(mode)) return "default";
+  throw new BuildError(`--network must be default, host or none: a build cannot join ${mode}`);
+}
+
+function parseExtraHost(entry: string): BuildOptions["hosts"][number] {
+  const [, name = "", address = ""] = /^([\w.-]+)[:=](.*)$/.exec(entry) ?? [];
+  if (address === HOST_GATEWAY || isIP(address) !== 0) return { name, address };
+  throw new BuildError(`invalid host "${entry}": expected name:address`);
 }
 
 export function parseBuildPruneRequest(request: IncomingMessage) {

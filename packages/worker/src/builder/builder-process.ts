@@ -12,10 +12,13 @@ import {
 } from "@skein/common/system/process/background";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { buildUnshareCommand } from "@skein/common/system/process/id-map";
+import type { BuildNamespaces } from "./build-network.ts";
 import type { BuilderJob, BuilderWorkerApi, MessageFromBuilder } from "./protocol.ts";
 
 export interface BuilderClient extends Partial<BuilderWorkerApi> {
   readonly context?: Readable;
+  /** Absent if the build has no network of its own. */
+  readonly namespaces?: BuildNamespaces | undefined;
   /** A container is paused meanwhile. */
   readonly isUrgent?: boolean;
   /** Aborting kills the builder, and the abort reason is thrown. */
@@ -24,13 +27,20 @@ export interface BuilderClient extends Partial<BuilderWorkerApi> {
   read(output: Readable): Promise<void>;
 }
 
-function start(program: URL, isUrgent?: boolean) {
+/** Only the user namespace that owns a network lets an ordinary user enter that network. */
+function buildStartCommand(args: readonly string[], user: string | undefined): [string, string[]] {
+  const unshare = findHostTool("unshare") || "unshare";
+  if (user === undefined) return buildUnshareCommand(unshare, args);
+  return [findHostTool("nsenter"), ["--preserve-credentials", `--user=${user}`, unshare, ...args]];
+}
+
+function start(program: URL, { isUrgent, namespaces }: Partial<BuilderClient> = {}) {
   const own = ["--mount", "--pid", "--kill-child", "--mount-proc"];
   const args = [...own, process.execPath, fileURLToPath(program)];
-  return startBackground(buildUnshareCommand(findHostTool("unshare") || "unshare", args), {
+  return startBackground(buildStartCommand(args, namespaces?.user), {
     isUrgent,
     cwd: "/",
-    stdio: ["pipe", "pipe", "pipe", "ipc"],
+    stdio: ["pipe", "pipe", "pipe", "ipc", ...(namespaces ? [namespaces.network] : [])],
     env: {
       PATH: `${process.env["PATH"] ?? "/usr/local/bin"}:/usr/bin:/usr/sbin:/bin`,
       NODE_EXTRA_CA_CERTS: process.env["NODE_EXTRA_CA_CERTS"],
@@ -48,7 +58,7 @@ export async function runBuilderProcess<T>(
 ): Promise<T> {
   client?.signal.throwIfAborted();
   mkdirSync(job.directory, { recursive: true, mode: 0o700 });
-  const child = start(program, client?.isUrgent);
+  const child = start(program, client);
   const send = (message: object) => child.send(message, () => undefined);
   const respond = (work: Promise<unknown> | undefined) =>
     void work?.then(ok, (error: Error) => fail(error.message)).then(send);

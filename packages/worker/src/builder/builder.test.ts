@@ -4,6 +4,8 @@ import { applyConfigInstruction } from "@skein/common/dockerfile/settings";
 import { beginBuildStage } from "@skein/common/dockerfile/stage-state";
 import { expect } from "chai";
 import { applyChmod } from "./copy-plan.ts";
+import { listProxyEndpoints } from "./proxy-endpoints.ts";
+import { chooseStepNetwork } from "./step-network.ts";
 import { resolveGlobalBuildArgs } from "./stage-order.ts";
 
 const BASE = {
@@ -69,5 +71,30 @@ describe("COPY --chmod", () => {
     expect(applyChmod("go=rX", 0o620, false)).to.equal(0o644);
     expect(applyChmod("go=rX", 0o700, false)).to.equal(0o755);
     expect(applyChmod("a+X,u-w", 0o600, true)).to.equal(0o511);
+  });
+});
+
+describe("the network of a build", () => {
+  it("finds the host and port of each proxy argument", () => {
+    const found = listProxyEndpoints({
+      HTTP_PROXY: "http://ada:pw@LocalHost:3128/",
+      http_proxy: "localhost:3128",
+      https_proxy: "https://[::1]",
+      ALL_PROXY: "socks5h://127.0.0.1",
+      all_proxy: "http://[",
+      HTTPS_PROXY: "",
+      NO_PROXY: "localhost:1",
+      MIRROR: "http://localhost:2",
+    });
+    const endpoints = found.map(({ host, port }) => `${host} ${port}`);
+    expect(endpoints).to.deep.equal(["localhost 3128", "::1 443", "127.0.0.1 1080"]);
+  });
+
+  it("is the node's only if no container can have one, not if its setup failed", () => {
+    const plan = { argv: [], env: {}, user: "", directory: "/", mounts: [], isOffline: false };
+    const failed = { kind: "failed", reason: "timeout" } as const;
+    expect(chooseStepNetwork(plan, { kind: "absent" })).to.equal("host");
+    expect(() => chooseStepNetwork(plan, failed)).to.throw(/timeout\n.*--network host/);
+    expect(chooseStepNetwork({ ...plan, usesHostNetwork: true }, failed)).to.equal("host");
   });
 });

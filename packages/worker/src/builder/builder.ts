@@ -21,6 +21,7 @@ import { hijackConnection, type RouteRequest } from "@skein/common/system/http/r
 import { probeNamespaces, probeOverlay } from "@skein/common/system/preflight/probes";
 import { canMapMultipleUids } from "@skein/common/system/process/id-map";
 import type { NodeImage, NodeImageService } from "../images/node-images.ts";
+import type { BuildNetworkOpener } from "./build-network.ts";
 import { BuildQueue } from "./build-queue.ts";
 import { type BuildRequest, parseBuildPruneRequest, parseBuildRequest } from "./build-request.ts";
 import { type BuilderClient, runBuilderProcess } from "./builder-process.ts";
@@ -106,7 +107,10 @@ export class ImageBuilder {
     if (existsSync(join(this.#directory, "work"))) this.#trimSoon();
   }
 
-  async build({ incoming: request, response }: RouteRequest): Promise<Reply> {
+  async build(
+    { incoming: request, response }: RouteRequest,
+    openNetwork: BuildNetworkOpener,
+  ): Promise<Reply> {
     const stop = new AbortController();
     onceClosed(response, () => stop.abort(new BuildError("the client left")));
     const send = async (message: object): Promise<void> => {
@@ -117,7 +121,7 @@ export class ImageBuilder {
       const parsed = parseBuildRequest(request);
       const report = parsed.isQuiet ? async () => undefined : send;
       const build = { ...parsed, request, stop, report, bases: [] };
-      const { id, pinned } = await this.#runJob(stop, () => this.#run(build));
+      const { id, pinned } = await this.#runJob(stop, () => this.#run(build, openNetwork));
       await send({
         id: parsed.isBuildKit ? "moby.image.id" : undefined,
         aux: { ID: id, Pinned: pinned },
@@ -220,21 +224,23 @@ export class ImageBuilder {
     }, TRIM_AFTER_MS).unref();
   }
 
-  async #run(build: Build): Promise<NodeImage> {
+  async #run(build: Build, openNetwork: BuildNetworkOpener): Promise<NodeImage> {
     const { options } = build;
-    const job = {
-      kind: "build",
-      directory: this.#directory,
-      options,
-      hasManyIds: canMapMultipleUids(),
-    } as const;
+    // Its client may have left while it was queued, as when the node enters a cluster.
+    build.stop.signal.throwIfAborted();
+    const network = await openNetwork(options);
+    const { namespaces } = network;
     this.#builds.add(build);
     try {
-      const built = await runBuilderProcess<BuiltImage>(
-        this.#program,
-        job,
-        this.#createClient(build),
-      );
+      const job = {
+        kind: "build",
+        directory: this.#directory,
+        options,
+        hasManyIds: canMapMultipleUids(namespaces?.user),
+        network: network.state,
+      } as const;
+      const client = { ...this.#createClient(build), namespaces };
+      const built = await runBuilderProcess<BuiltImage>(this.#program, job, client);
       for (const name of build.ignored)
         await build.report({ stream: `[Warning] ${name} has no effect on a build\n` });
       return await this.#deps.images.put({
@@ -245,6 +251,12 @@ export class ImageBuilder {
       });
     } finally {
       this.#builds.delete(build);
+      // The client need not wait for this.
+      network
+        .close?.()
+        .catch(({ message }: Error) =>
+          this.#deps.log.write("warn", "cannot remove a build's network", { reason: message }),
+        );
     }
   }
 

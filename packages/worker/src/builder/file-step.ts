@@ -1,7 +1,7 @@
 /** What the steps that change files have in common. */
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { type ContainerUser, findContainerUser } from "../engine/container/passwd.ts";
-import type { BuildOptions } from "./protocol.ts";
+import type { BuildNetworkState, BuildOptions } from "./protocol.ts";
 import { readUserFilesInRoot } from "./rootfs.ts";
 import type { BuildCache } from "./step-cache.ts";
 import type { BuildWorkspace } from "./workspace.ts";
@@ -9,6 +9,7 @@ import type { BuildWorkspace } from "./workspace.ts";
 export interface BuildEnvironment {
   readonly options: BuildOptions;
   readonly hasManyIds: boolean;
+  readonly network: BuildNetworkState;
   readonly workspace: BuildWorkspace;
   readonly cache: BuildCache;
   /** The directory of the unpacked context. */

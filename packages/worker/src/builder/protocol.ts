@@ -13,11 +13,16 @@ export interface BuildOptions {
   readonly labels: Readonly<Record<string, string>>;
   /** Base64 values, by secret id. */
   readonly secrets: Readonly<Record<string, string>>;
-  /** Lines for /etc/hosts. */
-  readonly hosts: readonly string[];
+  /** Entries for /etc/hosts. An address may be `host-gateway`. */
+  readonly hosts: readonly { readonly name: string; readonly address: string }[];
   readonly usesCache: boolean;
-  readonly isOffline: boolean;
+  readonly network: "default" | "host" | "none";
 }
+
+/** `absent`: the build has asked for no network of its own, or no container could have one. */
+export type BuildNetworkState =
+  | { readonly kind: "own" | "absent" }
+  | { readonly kind: "failed"; readonly reason: string };
 
 /** The first message. A build's context comes on stdin, and its progress leaves on stdout. */
 export type BuilderJob = { readonly directory: string } & (
@@ -25,6 +30,7 @@ export type BuilderJob = { readonly directory: string } & (
       readonly kind: "build";
       readonly options: BuildOptions;
       readonly hasManyIds: boolean;
+      readonly network: BuildNetworkState;
     }
   | ({ readonly kind: "container" } & ContainerLayerJob)
   | { readonly kind: "prune"; readonly keepBytes: number; readonly keepSinceMs?: number }

@@ -44,6 +44,7 @@ export interface RunStepPlan {
   readonly directory: string;
   readonly mounts: readonly RunStepMount[];
   readonly isOffline: boolean;
+  readonly usesHostNetwork?: true;
 }
 
 export const RUN_STEP_SCRIPT_PATH = "/dev/skein-script";
@@ -64,6 +65,7 @@ export function planRunStep(state: BuildStageState, step: DockerfileInstruction)
       .filter((text) => !isOptionalSshMount(text))
       .map((text) => parseMount(state, text)),
     isOffline: network === "none",
+    ...(network === "host" && { usesHostNetwork: true }),
   };
 }
 

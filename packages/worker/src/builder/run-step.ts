@@ -1,6 +1,4 @@
-/**
- * Runs a RUN step in a `crun` container, with an image task's privileges, on the node's network.
- */
+/** Runs a RUN step in a `crun` container, with an image task's privileges. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -19,11 +17,29 @@ import { findUserInRoot } from "./file-step.ts";
 import { hashFileTree, lstatIfExists, resolveInRoot, walkFileTree } from "./rootfs.ts";
 import { RUN_STEP_SCRIPT_PATH, type RunStepMount, type RunStepPlan } from "./run-plan.ts";
 import { isProxyBuildArg } from "./stage-order.ts";
+import { BUILD_NETWORK_PATH } from "./build-network.ts";
+import { CONTAINER_DNS_ADDRESS } from "../dns/clients.ts";
+import { buildResolvConf } from "../engine/mounts/dns-files.ts";
+import {
+  chooseStepNetwork,
+  formatExtraHosts,
+  hasRefusedItself,
+  LOOPBACK_HINT,
+  type StepNetwork,
+} from "./step-network.ts";
 import { runBuildTool } from "./workspace.ts";
 
 const HOSTNAME = "skein-build";
 /** If only root is mapped, apt fails to drop privileges. This file tells it not to try. */
 const APT_CONFIG = "/dev/skein-apt.conf";
+/** The node forwards these queries to its own servers, which may be on its loopback. */
+const OWN_DNS = { servers: [CONTAINER_DNS_ADDRESS], search: [], options: [] };
+
+const ENTER_NETWORK: Readonly<Record<StepNetwork, readonly string[]>> = {
+  none: ["unshare", "--net"],
+  host: [],
+  own: ["nsenter", `--net=${BUILD_NETWORK_PATH}`],
+};
 
 export class DockerfileRunStep implements BuildFileStep {
   readonly plan: RunStepPlan;
@@ -34,7 +50,7 @@ export class DockerfileRunStep implements BuildFileStep {
   readonly #locks = new Set<string>();
 
   constructor(env: BuildEnvironment, plan: RunStepPlan, stacks: ReadonlyMap<string, LayerStack>) {
-    this.plan = { ...plan, isOffline: plan.isOffline || env.options.isOffline };
+    this.plan = { ...plan, isOffline: plan.isOffline || env.options.network === "none" };
     this.#env = env;
     this.#stacks = stacks;
   }
@@ -47,16 +63,17 @@ export class DockerfileRunStep implements BuildFileStep {
       this.#stacks.get(mount.from)?.diffIds ??
         (mount.type === "bind" && hashFileTree(walkFileTree(resolveSource(context, mount)))),
     ]);
-    return [options.hosts, mounts];
+    return [formatExtraHosts(options.hosts, "host"), mounts];
   }
 
   async perform(layers: readonly string[], upper: string): Promise<void> {
     const fault = probeCrun();
     if (fault !== undefined) throw new BuildError(`${fault.problem}\n${fault.remedy}`);
     const { workspace } = this.#env;
+    const network = chooseStepNetwork(this.plan, this.#env.network);
     // Use tmpfs, because the container's configuration may hold secrets too.
     const bundle = workspace.tmpfs();
-    const mounts = this.#generatedFiles(bundle);
+    const mounts = this.#generatedFiles(bundle, network);
     for (const mount of this.plan.mounts) mounts.push(...(await this.#mount(mount, bundle)));
     mounts.sort((a, b) => a.target.length - b.target.length);
     const root = join(bundle, "rootfs");
@@ -66,24 +83,27 @@ export class DockerfileRunStep implements BuildFileStep {
     fs.writeFileSync(join(bundle, "config.json"), JSON.stringify(config));
     const code = await runContainer(bundle, [
       ...[...this.#locks].sort().flatMap((lock) => ["flock", "-o", lock]),
-      ...(this.plan.isOffline ? ["unshare", "--net"] : []),
+      ...ENTER_NETWORK[network],
     ]);
     if (code === 0) return;
     const command = this.plan.argv.join(" ").trim();
-    throw new BuildError(`The command '${command}' returned a non-zero code: ${code}`, code);
+    const failure = `The command '${command}' returned a non-zero code: ${code}`;
+    const needsHint = network === "own" && hasRefusedItself(readOwnNetworkCounters());
+    throw new BuildError(needsHint ? `${failure}\n${LOOPBACK_HINT}` : failure, code);
   }
 
-  #generatedFiles(bundle: string): PlannedMount[] {
+  #generatedFiles(bundle: string, network: StepNetwork): PlannedMount[] {
     const readHostFile = (path: string) =>
       fs.existsSync(path) ? fs.readFileSync(path, "utf8") : "";
     const hosts = [
-      ...this.#env.options.hosts,
+      ...formatExtraHosts(this.#env.options.hosts, network),
       `127.0.0.1 localhost ${HOSTNAME}`,
       readHostFile("/etc/hosts"),
     ];
+    const resolvConf = readHostFile("/etc/resolv.conf");
     const files = {
       "/etc/hosts": hosts.join("\n"),
-      "/etc/resolv.conf": readHostFile("/etc/resolv.conf"),
+      "/etc/resolv.conf": network === "own" ? buildResolvConf(resolvConf, OWN_DNS) : resolvConf,
       [RUN_STEP_SCRIPT_PATH]: this.plan.script,
       [APT_CONFIG]: this.#env.hasManyIds ? undefined : 'APT::Sandbox::User "root";\n',
     };
@@ -182,7 +202,7 @@ export class DockerfileRunStep implements BuildFileStep {
       maskedPaths: listMaskedPaths(),
       isRoot: hasManyIds,
       architecture: process.arch,
-      // The step shares the node's network and must not capture its packets.
+      // The step may share the node's network and must not capture its packets.
       rights: { drop: ["CAP_NET_RAW"] },
       terminal: false,
       readOnly: false,
@@ -194,6 +214,10 @@ export class DockerfileRunStep implements BuildFileStep {
     };
     return buildOciConfig(container, []);
   }
+}
+
+function readOwnNetworkCounters(): string {
+  return runBuildTool([...ENTER_NETWORK.own, "cat", "/proc/net/snmp"]);
 }
 
 function resolveSource(root: string, { source, from }: RunStepMount): string {

@@ -4,7 +4,7 @@
  * (docs/internals/images.md).
  */
 
-import { promises as fs, readFileSync } from "node:fs";
+import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import {
   getImagePlatform,
@@ -87,7 +87,7 @@ export async function prepareContainer(
   if (!init.ok) return init;
   const invalid = checkImageStopSignal(spec.image, config);
   if (invalid !== undefined) return fail(invalid);
-  const hasOneId = process.getuid?.() !== 0 && !hasSubordinates(spec);
+  const hasOneId = process.getuid?.() !== 0 && !hasSubordinateIds(spec.userNamespace);
   const unmapped = hasOneId ? checkTmpfsOwners(spec, user.value) : undefined;
   if (unmapped !== undefined) return fail(unmapped);
   await createTaskDirectory(deps, spec);
@@ -158,7 +158,7 @@ async function writeConfig(
   const own = join(directory, CONTAINER_DIRECTORY);
   const { directory: _cwd, bundle: _bundle, ...seen } = spec;
   const extra = [...(secrets.value?.mounts ?? []), ...helpers];
-  const isMapped = hasSubordinates(spec);
+  const isMapped = hasSubordinateIds(spec.userNamespace);
   const scriptOwner = isRoot || isMapped ? user : undefined;
   const place = { directory, volumes: deps.volumes, hidden: [], owner, scriptOwner };
   const mountPlan = await planTaskMounts(seen, extra, place);
@@ -224,12 +224,6 @@ async function directoriesAmong(mounts: readonly PlannedMount[]): Promise<Readon
       found.add(mount.source);
   }
   return found;
-}
-
-/** A network created before the user got subordinate ids still maps only one id. */
-function hasSubordinates({ userNamespace }: RunSpec): boolean {
-  if (userNamespace === undefined) return hasSubordinateIds();
-  return readFileSync(join(userNamespace, "../../uid_map"), "latin1").trim().includes("\n");
 }
 
 /** `staged` has the same mounts as `planned`, with the sources and targets that `crun` gets. */

@@ -13,6 +13,7 @@ import type { NodeImageService } from "../images/node-images.ts";
 import { prepareContainer } from "../images/prepare-container.ts";
 import { TASKS_DIRECTORY } from "../logs/log-files.ts";
 import { BRIDGES_DIRECTORY, BridgeNetworks } from "../planes/bridge/bridges.ts";
+import { openBuildNetwork } from "../planes/bridge/build-network.ts";
 import { OverlayPlane } from "../planes/bridge/overlay-plane.ts";
 import type { NetworkPlane } from "../planes/plane.ts";
 import { StandaloneNetwork } from "../standalone/network.ts";
@@ -75,12 +76,13 @@ export function createStandaloneRuntime(
   });
   const networks = new BridgeNetworkStore(join(stateDir, "networks.json"), config.clusterId);
   const { bypassesFirewall, skipsOutboundTimeout } = readNetworkOptions();
+  // All of the worker's programs are in one directory.
+  const entry = spawner.href;
   const bridges = new BridgeNetworks({
     id: standaloneNodeId(stateDir),
     directory: join(stateDir, BRIDGES_DIRECTORY),
     sibling: stateDir,
-    // All of the worker's programs are in one directory.
-    entry: spawner.href,
+    entry,
     bypassesFirewall,
     skipsOutboundTimeout,
     kernelPool: config.plane === "kernel" ? config.taskPool : undefined,
@@ -99,6 +101,7 @@ export function createStandaloneRuntime(
     networks,
     defaults,
     wiring: new StandaloneNetwork(bridges, networks, overlays),
+    openBuildNetwork: (options) => openBuildNetwork({ bridges, entry, log, metrics }, options),
     nodeId: config.nodeId,
     nodeName: config.name,
   });

@@ -183,9 +183,23 @@ export function chooseGatewayBridgeAddress(taken: ReadonlySet<string>): Checked<
   return chooseBridgeAddress(GATEWAY_BRIDGE, undefined, taken);
 }
 
+/** Has an address for each running build. No bridge network can overlap it either. */
+const BUILD_BRIDGE = { name: "builds", subnet: "169.254.251.224/27" };
+
+export function chooseBuildAddress(taken: ReadonlySet<string>): string {
+  const address = chooseBridgeAddress(BUILD_BRIDGE, undefined, taken);
+  if (!address.ok) throw new Error("all addresses for builds are in use");
+  return address.value;
+}
+
 const LINK_LOCAL = parseAll(["169.254.0.0/16"]);
-/** The node's own: the gateways of inner networks, and `GATEWAY_BRIDGE`. */
-const LINK_LOCAL_RESERVED = ["169.254.0.0/24", "169.254.65.0/24", GATEWAY_BRIDGE.subnet];
+/** The node's own: the gateways of inner networks, and the two bridges above. */
+const LINK_LOCAL_RESERVED = [
+  "169.254.0.0/24",
+  "169.254.65.0/24",
+  BUILD_BRIDGE.subnet,
+  GATEWAY_BRIDGE.subnet,
+];
 
 /** Returns why a container cannot have this `--link-local-ip`. */
 export function checkLinkLocalAddress(text: string): string | undefined {

@@ -25,7 +25,7 @@ export async function openTcpProxy(
     client.on("error", () => client.destroy());
     client.once("close", () => clients.delete(client));
     connect(client.remoteAddress).then(
-      (inner) => splice(client, inner),
+      (inner) => spliceSockets(client, inner),
       () => client.destroy(),
     );
   });
@@ -44,7 +44,7 @@ export async function openTcpProxy(
   return { binding: { ...binding, hostPort: port }, close };
 }
 
-function splice(client: net.Socket, inner: net.Socket): void {
+export function spliceSockets(client: net.Socket, inner: net.Socket): void {
   inner.on("error", () => client.destroy());
   if (client.destroyed) return void inner.destroy();
   inner.allowHalfOpen = true;

@@ -12,6 +12,7 @@ import { buildRunSpec } from "../agent/run-spec.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import type { RunSpec } from "../engine/engine.ts";
 import type { Cgroups } from "../engine/limits/cgroup.ts";
+import type { BuildNetworkOpener } from "../builder/build-network.ts";
 import type { ProcessEngine } from "../engine/process-engine.ts";
 import type { VolumeStore } from "../engine/volumes/store.ts";
 import type { NodeImageService } from "../images/node-images.ts";
@@ -31,6 +32,7 @@ export interface StandaloneOptions {
   readonly images: NodeImageService;
   readonly networks: BridgeNetworkStore;
   readonly wiring: StandaloneNetwork;
+  readonly openBuildNetwork: BuildNetworkOpener;
   readonly nodeId: NodeId;
   readonly nodeName: string;
   readonly defaults: TaskDefaults;

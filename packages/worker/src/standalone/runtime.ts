@@ -65,6 +65,8 @@ export class StandaloneRuntime {
   readonly networks: StandaloneOptions["networks"];
   /** Undefined if the machine is in no cluster. */
   readonly overlays: Pick<OverlayAttachments, "find"> | undefined;
+  /** Builds use the inner network of these containers. */
+  readonly openBuildNetwork: StandaloneOptions["openBuildNetwork"];
   readonly output: Pick<StandaloneOutput, "hold" | "readLogs">;
   readonly #deps: StandaloneContainerDeps;
   readonly #records: ContainerStore;
@@ -97,6 +99,7 @@ export class StandaloneRuntime {
     this.cgroups = options.cgroups;
     this.networks = options.networks;
     this.overlays = options.wiring.overlays;
+    this.openBuildNetwork = options.openBuildNetwork;
     this.output = this.#deps.output;
     // Keeps the images unpacked even after `close`: containers keep running across `swarm init`.
     options.images.hold(() => {

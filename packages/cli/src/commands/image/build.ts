@@ -51,7 +51,7 @@ export function addBuildCommand(program: SkeinCommand): void {
       collectValues,
     )
     .option("--add-host <name:address>", "Add a host-to-IP mapping for RUN", collectValues)
-    .option("--network <mode>", "Network mode for RUN: host or none")
+    .option("--network <mode>", "Network for RUN instead of its own: host or none")
     .option("--platform <platform>", "Target platform, such as linux/arm64 (default: the node's)")
     .option("--no-cache", "Do not use the build cache")
     .option("--pull", "Always check for newer base images")
@@ -82,7 +82,8 @@ async function build(directory: string, flags: Flags): Promise<void> {
   if (flags.print === true) {
     // With `> Dockerfile`, the shell has just created an empty one.
     const dockerfile =
-      prepareBuild(options).context.dockerfile || generateNodeDockerfile(options.directory);
+      prepareBuild(options).context.dockerfile ||
+      generateNodeDockerfile(options.directory, options.secrets?.get("npmrc"));
     return flags.json === true ? printJson({ dockerfile }) : printText(dockerfile.trimEnd());
   }
   const { ID, Pinned } = await buildImage(

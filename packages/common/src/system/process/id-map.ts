@@ -4,6 +4,8 @@
  * read or deleted from a user namespace with the same map.
  */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 
 type Command = [program: string, args: string[]];
 /** Builds a command that makes a user namespace, and then acts as `unshare` with `args`. */
@@ -58,13 +60,17 @@ function findMapper(): IdMapper | undefined {
   return probed.mapper;
 }
 
-/** Always false for root. */
-export function hasSubordinateIds(): boolean {
-  return findMapper() !== undefined;
+/**
+ * Always false for root. An existing `userNamespace` keeps its map: one that was created before the
+ * user got subordinate ids still has only one id.
+ */
+export function hasSubordinateIds(userNamespace?: string): boolean {
+  if (userNamespace === undefined) return findMapper() !== undefined;
+  return readFileSync(join(userNamespace, "../../uid_map"), "latin1").trim().includes("\n");
 }
 
-export function canMapMultipleUids(): boolean {
-  return process.getuid?.() === 0 || hasSubordinateIds();
+export function canMapMultipleUids(userNamespace?: string): boolean {
+  return process.getuid?.() === 0 || hasSubordinateIds(userNamespace);
 }
 
 /** Runs the program `unshare` with `args`, as the root of this user's containers. */
