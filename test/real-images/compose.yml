@@ -6,7 +6,7 @@ services:
     volumes: ["data:/var/lib/postgresql/data"]
     healthcheck: { test: pg_isready -h 127.0.0.1, interval: 1s, retries: 300 }
   web:
-    build: { context: images/nginx, args: { VERSION: composed } }
+    build: { context: images/nginx, network: host, args: { VERSION: composed } }
     ports: ["127.0.0.1:${WEB_PORT}:80"]
     depends_on:
       db: { condition: service_healthy }

@@ -118,7 +118,9 @@ for (const uid of [undefined, NOBODY]) {
         for (const [at, { name, from, argument }] of builds.entries()) {
           const docker = createClient(machine.directory, CLIS[at % CLIS.length]);
           const pushed = `${registry.address}/library/${name}`;
-          await docker(`build -t ${name} -t ${pushed} --build-arg ${argument} ${scratch}/${from}`);
+          // The packages are served on loopback.
+          const flags = `--network host --build-arg ${argument}`;
+          await docker(`build -t ${name} -t ${pushed} ${flags} ${scratch}/${from}`);
           await docker(`push ${pushed}`);
         }
       });
