@@ -418,11 +418,11 @@ const tryGet = (host: string, port: number) =>
 async function isolatesSteps(): Promise<void> {
   await withServers(["127.0.0.1"], async (port) => {
     const get = tryGet("127.0.0.1", port);
-    const context = from(`RUN ${get}\nRUN --network=host ${get}\nRUN --network=none ${get}`);
+    const context = from(`RUN ${get}\nRUN --network=none ${get}`);
     for (const [mode, expected] of [
-      ["default", "refused reached refused"],
-      ["host", "reached reached refused"],
-      ["none", "refused refused refused"],
+      ["default", "refused refused"],
+      ["host", "reached refused"],
+      ["none", "refused refused"],
     ] as const) {
       const { printed } = await bench.build(context, "--no-cache", "--network", mode);
       expect(printed.join(" "), mode).to.equal(expected);
@@ -430,6 +430,7 @@ async function isolatesSteps(): Promise<void> {
 
     const fail = async (step: string) => (await bench.cluster.attempt("build", from(step))).err;
     expect(await fail(`RUN wget http://localhost:${port}/`)).to.include("--network host");
+    expect(await fail(`RUN --network=host ${get}`)).to.include("is not allowed");
     expect(await fail("RUN false")).to.not.include("--network");
   });
   await withServers(["0.0.0.0"], async (port) => {

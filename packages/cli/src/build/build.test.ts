@@ -59,20 +59,6 @@ describe("what is sent to a builder", () => {
     expect(readBuildContext({ directory }).dockerfile).to.match(order);
   });
 
-  it("installs in the machine's network only from a registry on loopback", () => {
-    const listHostSteps = (resolved: string, npmrc = "") => {
-      const lock = { packages: { "node_modules/a": { resolved, funding: "http://localhost/" } } };
-      write({ "package.json": { scripts: { build: "b" } }, "package-lock.json": lock });
-      const secrets = new Map([["npmrc", Buffer.from(npmrc)]]);
-      const { dockerfile } = readBuildContext({ directory, secrets });
-      return [...dockerfile.matchAll(/^RUN --network=host .*npm (\w+)/gm)].map(([, verb]) => verb);
-    };
-    const outside = "https://localhost.example/a.tgz";
-    expect(listHostSteps(outside, "# registry=http://localhost:4873/")).to.deep.equal([]);
-    expect(listHostSteps("http://localhost:4873/a.tgz")).to.deep.equal(["ci", "prune"]);
-    expect(listHostSteps(outside, "@a:registry=http://127.0.0.1:4873")).to.have.length(2);
-  });
-
   it("keeps the development packages if the start may need one", () => {
     const generate = (scripts: object, files: Record<string, string> = {}): string => {
       write({ "package.json": { scripts, devDependencies: { tsx: "4" } }, ...files });

@@ -20,7 +20,6 @@ export interface BuildContextSource {
   readonly file?: string | undefined;
   /** The text of the Dockerfile, instead of a file. */
   readonly inline?: string | undefined;
-  readonly secrets?: ReadonlyMap<string, Uint8Array>;
 }
 
 export interface BuildContext {
@@ -50,7 +49,7 @@ const SMALL_FILE_BYTES_MAX = 1024 * 1024;
  * called for each entry that is sent.
  */
 export function readBuildContext(
-  { directory, file, inline, secrets }: BuildContextSource,
+  { directory, file, inline }: BuildContextSource,
   kept?: ReadonlySet<unknown>,
   isKey?: (name: string) => boolean,
 ): BuildContext {
@@ -60,7 +59,7 @@ export function readBuildContext(
   const path = file ?? findDockerfile(directory);
   if (path !== undefined && !fs.existsSync(path)) throw new Error(`${path} does not exist`);
   const written = inline ?? readOptionalText(path);
-  const dockerfile = written ?? generateNodeDockerfile(directory, secrets?.get("npmrc"));
+  const dockerfile = written ?? generateNodeDockerfile(directory);
   const ignoreFiles = [
     `${path ?? join(directory, "Dockerfile")}.dockerignore`,
     join(directory, ".dockerignore"),

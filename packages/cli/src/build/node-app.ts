@@ -33,11 +33,7 @@ const MAIN_FILES = ["server", "index", "app", "main"].flatMap((name) => [
   `${name}.mjs`,
 ]);
 const NPM =
-  "--mount=type=cache,target=/root/.npm --mount=type=secret,id=npmrc,target=/root/.npmrc npm";
-const NPM_LOCK_FILES = ["npm-shrinkwrap.json", "package-lock.json"];
-/** A package's URL in a lock file, or a registry in an .npmrc, on this machine's loopback. */
-const LOOPBACK_REGISTRY =
-  /("resolved": *"|^(@[\w.-]+:)?registry *= *"?)https?:\/\/(localhost|127(\.\d+){3}|\[::1\])[:/]/m;
+  "RUN --mount=type=cache,target=/root/.npm --mount=type=secret,id=npmrc,target=/root/.npmrc npm";
 
 const FOREIGN_LOCK_FILES = ["yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb"];
 
@@ -50,8 +46,7 @@ const COPY_STOP_SCRIPT = `COPY <<END ${STOP_SCRIPT}
 process.on("SIGTERM", () => process.listenerCount("SIGTERM") === 1 && process.exit(143));
 END`;
 
-/** `npmrc` is the build's secret of that name. */
-export function generateNodeDockerfile(directory: string, npmrc?: Uint8Array): string {
+export function generateNodeDockerfile(directory: string): string {
   const has = (name: string): boolean => existsSync(join(directory, name));
   if (!has("package.json") && !MAIN_FILES.some(has)) {
     throw new Error(`${directory} has neither a Dockerfile nor a package.json\nAdd one of them.`);
@@ -69,10 +64,7 @@ export function generateNodeDockerfile(directory: string, npmrc?: Uint8Array): s
     `ARG NODE_IMAGE=node:${version}-slim`,
     "FROM $NODE_IMAGE AS build",
     "WORKDIR /app",
-    ...installSteps(manifest, has, {
-      keepsTools: mayStartWithTools(directory, manifest),
-      npm: usesLoopbackRegistry(directory, npmrc) ? `RUN --network=host ${NPM}` : `RUN ${NPM}`,
-    }),
+    ...installSteps(manifest, has, mayStartWithTools(directory, manifest)),
     "",
     "FROM $NODE_IMAGE",
     "ENV NODE_ENV=production",
@@ -83,13 +75,6 @@ export function generateNodeDockerfile(directory: string, npmrc?: Uint8Array): s
     `CMD ${JSON.stringify(command)}`,
   ];
   return `${lines.join("\n")}\n`;
-}
-
-/** A step's own network has no way to such a registry. */
-function usesLoopbackRegistry(directory: string, npmrc: Uint8Array = new Uint8Array()): boolean {
-  const lock = NPM_LOCK_FILES.map((name) => join(directory, name)).find(existsSync);
-  const files = [Buffer.from(npmrc), ...(lock === undefined ? [] : [readFileSync(lock)])];
-  return files.some((file) => LOOPBACK_REGISTRY.test(file.toString()));
 }
 
 function readVersionFile(directory: string): string {
@@ -132,7 +117,7 @@ function mayStartWithTools(directory: string, manifest: NodeManifest): boolean {
 function installSteps(
   manifest: NodeManifest,
   has: (name: string) => boolean,
-  { keepsTools, npm }: { readonly keepsTools: boolean; readonly npm: string },
+  keepsTools: boolean,
 ): readonly string[] {
   const { scripts, dependencies, optionalDependencies, devDependencies, workspaces } = manifest;
   const hasHooks = ["preinstall", "install", "postinstall", "prepare"].some(
@@ -140,7 +125,7 @@ function installSteps(
   );
   const needsTools = hasHooks || "build" in scripts;
   const versions = Object.values({ ...dependencies, ...optionalDependencies });
-  const lock = NPM_LOCK_FILES.find(has);
+  const lock = ["npm-shrinkwrap.json", "package-lock.json"].find(has);
   const foreign = lock === undefined ? FOREIGN_LOCK_FILES.find(has) : undefined;
 
   // An app that only may need a tool is not refused for its lock file.
@@ -152,7 +137,7 @@ function installSteps(
   const flags = "--no-audit --no-fund --no-update-notifier";
   const kept = keepsTools ? `--\${DEV_PACKAGES}=dev` : "--omit=dev";
   const tools = needsTools ? "--include=dev" : kept;
-  const install = `${npm} ${lock ? "ci" : "install"} ${tools} ${flags}`;
+  const install = `${NPM} ${lock ? "ci" : "install"} ${tools} ${flags}`;
   const isLocal = (version: string): boolean => /^(file:|\.)/.test(version);
   const readsSources =
     hasHooks ||
@@ -163,7 +148,7 @@ function installSteps(
     ...(keepsTools ? ["ARG DEV_PACKAGES=include"] : []),
     ...(readsSources ? ["COPY . .", install] : [`COPY ${manifests} ./`, install, "COPY . ."]),
     ...("build" in scripts ? ["RUN npm run build"] : []),
-    ...(needsTools ? [`${npm} prune ${kept} ${flags}`] : []),
+    ...(needsTools ? [`${NPM} prune ${kept} ${flags}`] : []),
   ];
 }
 

@@ -9,6 +9,7 @@ export interface ImageBuildOptions extends BuildContextSource {
   readonly isTransient?: boolean;
   readonly args?: Readonly<Record<string, string>>;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly secrets?: ReadonlyMap<string, Uint8Array>;
   readonly hosts?: readonly string[] | undefined;
   readonly target?: string | undefined;
   readonly network?: string | undefined;

@@ -3,9 +3,9 @@ import {
   explainPortAddress,
   formatPortAddressLabel,
   getPortNumbersKey,
-  parsePortAddressLabel,
   PUBLIC_ADDRESS,
   parsePortAddress,
+  parsePortAddressLabel,
   readPortNumbers,
 } from "../model/port-address.ts";
 import type { ComposeField } from "./findings.ts";

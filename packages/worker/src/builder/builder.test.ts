@@ -5,8 +5,8 @@ import { beginBuildStage } from "@skein/common/dockerfile/stage-state";
 import { expect } from "chai";
 import { applyChmod } from "./copy-plan.ts";
 import { listProxyEndpoints } from "./proxy-endpoints.ts";
-import { chooseStepNetwork } from "./step-network.ts";
 import { resolveGlobalBuildArgs } from "./stage-order.ts";
+import { chooseStepNetwork } from "./step-network.ts";
 
 const BASE = {
   os: "linux",
@@ -95,6 +95,14 @@ describe("the network of a build", () => {
     const failed = { kind: "failed", reason: "timeout" } as const;
     expect(chooseStepNetwork(plan, { kind: "absent" })).to.equal("host");
     expect(() => chooseStepNetwork(plan, failed)).to.throw(/timeout\n.*--network host/);
-    expect(chooseStepNetwork({ ...plan, usesHostNetwork: true }, failed)).to.equal("host");
+  });
+
+  it("is not the node's just because the Dockerfile asks for that", () => {
+    const plan = { argv: [], env: {}, user: "", directory: "/", mounts: [], isOffline: false };
+    const asking = { ...plan, usesHostNetwork: true } as const;
+    expect(() => chooseStepNetwork(asking, { kind: "own" })).to.throw(
+      /not allowed\n.*--network host/,
+    );
+    expect(chooseStepNetwork(asking, { kind: "absent" })).to.equal("host");
   });
 });

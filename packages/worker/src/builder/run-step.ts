@@ -7,19 +7,19 @@ import { dirname, join } from "node:path";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { hashCacheKey } from "@skein/common/system/cache-key";
 import { probeCrun } from "@skein/common/system/preflight/probes";
+import { CONTAINER_DNS_ADDRESS } from "../dns/clients.ts";
 import { CRUN_GLOBAL_ARGS } from "../engine/container/container.ts";
 import type { ContainerUser } from "../engine/container/passwd.ts";
+import { buildResolvConf } from "../engine/mounts/dns-files.ts";
 import type { PlannedMount } from "../engine/mounts/mount-plan.ts";
 import { listMaskedPaths } from "../images/masked-paths.ts";
 import { buildOciConfig } from "../images/runtime-config.ts";
+import { BUILD_NETWORK_PATH } from "./build-network.ts";
 import type { BuildEnvironment, BuildFileStep, LayerStack } from "./file-step.ts";
 import { findUserInRoot } from "./file-step.ts";
 import { hashFileTree, lstatIfExists, resolveInRoot, walkFileTree } from "./rootfs.ts";
 import { RUN_STEP_SCRIPT_PATH, type RunStepMount, type RunStepPlan } from "./run-plan.ts";
 import { isProxyBuildArg } from "./stage-order.ts";
-import { BUILD_NETWORK_PATH } from "./build-network.ts";
-import { CONTAINER_DNS_ADDRESS } from "../dns/clients.ts";
-import { buildResolvConf } from "../engine/mounts/dns-files.ts";
 import {
   chooseStepNetwork,
   formatExtraHosts,

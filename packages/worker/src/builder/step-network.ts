@@ -8,8 +8,7 @@ import type { RunStepPlan } from "./run-plan.ts";
 /** `own` is the build's network, and `host` is the node's. */
 export type StepNetwork = "none" | "host" | "own";
 
-const USE_HOST_NETWORK =
-  "use skein build --network host, build.network: host in a Compose file, or RUN --network=host";
+const USE_HOST_NETWORK = "use skein build --network host, or build.network: host in a Compose file";
 
 export const LOOPBACK_HINT =
   "A connection to localhost was refused. RUN has its own network. " +
@@ -17,12 +16,15 @@ export const LOOPBACK_HINT =
 
 export function chooseStepNetwork(plan: RunStepPlan, build: BuildNetworkState): StepNetwork {
   if (plan.isOffline) return "none";
-  if (plan.usesHostNetwork) return "host";
+  if (build.kind === "absent") return "host";
+  // As in BuildKit, the user who starts the build decides that, and not the Dockerfile's author.
+  if (plan.usesHostNetwork)
+    throw new BuildError(`RUN --network=host is not allowed\nTo allow it, ${USE_HOST_NETWORK}.`);
   if (build.kind === "failed") {
     const remedy = `Build again. To use the node's network, ${USE_HOST_NETWORK}.`;
     throw new BuildError(`cannot set up the step's network: ${build.reason}\n${remedy}`);
   }
-  return build.kind === "own" ? "own" : "host";
+  return "own";
 }
 
 /** The lines of `--add-host`. */

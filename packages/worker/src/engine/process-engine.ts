@@ -25,10 +25,10 @@ import { readBootId } from "@skein/common/system/process/boot-id";
 import type { ScannedProcess } from "@skein/common/system/process/task-marks";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { findBundleCopy } from "./bundle-copy.ts";
+import { buildCheckEvent } from "./check-event.ts";
 import { isContainerTask } from "./container/container.ts";
 import { CONTAINER_NOT_RUNNING } from "./container/container-command.ts";
 import { hasContainerStarted, readStartError } from "./container/container-start.ts";
-import { buildCheckEvent } from "./check-event.ts";
 import { logKillReason, watchEntrypoint } from "./container/entrypoint-watch.ts";
 import { hasIgnoredSignal, STOP_SIGNAL_CHECK_MS } from "./container/ignored-signal.ts";
 import type {

@@ -82,8 +82,7 @@ async function build(directory: string, flags: Flags): Promise<void> {
   if (flags.print === true) {
     // With `> Dockerfile`, the shell has just created an empty one.
     const dockerfile =
-      prepareBuild(options).context.dockerfile ||
-      generateNodeDockerfile(options.directory, options.secrets?.get("npmrc"));
+      prepareBuild(options).context.dockerfile || generateNodeDockerfile(options.directory);
     return flags.json === true ? printJson({ dockerfile }) : printText(dockerfile.trimEnd());
   }
   const { ID, Pinned } = await buildImage(

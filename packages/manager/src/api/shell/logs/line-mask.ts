@@ -2,8 +2,8 @@
 import type { LogLine } from "@skein/common/api/log-frame";
 import { serviceId } from "@skein/common/ids";
 import type { TextMask } from "@skein/common/mask-values";
-import type { TaskSpec } from "@skein/common/model/service";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
+import type { TaskSpec } from "@skein/common/model/service";
 import type { SecretDecryptor } from "../../../store/open-secret.ts";
 import { createOutputMask } from "../../../store/task-masks.ts";
 import type { ApiBackend } from "../backend.ts";
