@@ -193,7 +193,7 @@ describe("a command that waits for a rollout", function () {
     const none = "web: {image: host, command: [run], deploy: {replicas: 0}}";
     const job = "job: {image: host, command: [run], deploy: {mode: replicated-job}}";
     await deploy("old", `${none}, ${job}`, "-d ");
-    const { code, err } = await deploy("old", none, "--timeout 200ms ");
+    const { code, err } = await deploy("old", none, "--accept missing-services --timeout 200ms ");
     expect(err).to.include("waiting for old_job.0 to end");
     expect(code).to.equal(1);
   });

@@ -305,7 +305,7 @@ describe("a service with a local volume", function volumes() {
     await skein("node update --availability pause manager-1");
     await skein("run --name pair --replicas-max-per-node 1 -v pairdata:/data -- sleep 999");
     await skein("node update --availability active manager-1");
-    await skein("scale pair=2");
+    await skein("scale --accept empty-replica pair=2");
     expect(await skein("exec pair printenv SKEIN_TASK_SLOT")).to.equal("1\n");
 
     await skein("partition worker-1 / rest");

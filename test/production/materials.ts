@@ -112,6 +112,12 @@ export function writeOverride(directory: string, overrides: Override): void {
   writeFiles(directory, { "compose.override.yml": text });
 }
 
+/** The variable that applies that file to servers, so that the pages' commands stay as they are. */
+export function nameOverride(directory: string): Readonly<Record<string, string>> {
+  const hasOverride = fs.existsSync(join(directory, "compose.override.yml"));
+  return hasOverride ? { COMPOSE_FILE: "compose.yml:compose.override.yml" } : {};
+}
+
 interface Override {
   readonly secrets?: object;
   readonly services: Readonly<Record<string, ServiceOverride>>;

@@ -192,7 +192,10 @@ export class Site {
   async laptop(script = ""): Promise<string> {
     const { home } = this;
     const PATH = `${home}/bin:${ROOT}/packages/cli/bin:${process.env["PATH"]}`;
-    const env = { PATH, HOME: home, TMPDIR: home, SKEIN_BACKUP_PASSPHRASE: PASSPHRASE };
+    const env = {
+      ...{ PATH, HOME: home, TMPDIR: home, SKEIN_BACKUP_PASSPHRASE: PASSPHRASE },
+      ...materials.nameOverride(this.app),
+    };
     const args = ["-ec", `exec 2>&1\n${this.#withAddresses(script)}`];
     const ran = promisify(execFile)("sh", args, { env, cwd: this.app });
     const { stdout } = await ran.catch((error) => {

@@ -71,7 +71,7 @@ describe("the smallest server", function () {
         `services: { web: { ports: ["${port}:3000"], deploy: ${QUICK_UPDATES} } }`,
       ),
     });
-    await skein(`stack deploy ${stack}`);
+    await skein(`stack deploy -c compose.yml -c compose.override.yml ${stack}`);
     expect(await request("orders", port)).to.equal(`version ${version}, 0 orders`);
   }
 
