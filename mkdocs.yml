@@ -70,17 +70,17 @@ nav:
       - guides/standby.md
       - guides/postgres-ha.md
   - Test failover:
-      - guides/services.md
+      - guides/run-locally.md
       - guides/chaos.md
       - guides/fault-injection.md
       - guides/local-cluster.md
-      - guides/testing.md
+      - guides/library.md
       - guides/dashboard.md
       - guides/replay.md
   - Run servers:
       - operations/production.md
       - operations/requirements.md
-      - operations/install.md
+      - operations/install-on-servers.md
       - operations/vpn.md
       - operations/remote-access.md
       - operations/nodes.md
@@ -108,7 +108,7 @@ nav:
       - reference/projects.md
       - reference/chaos.md
       - reference/networking.md
-      - reference/networks.md
+      - reference/overlay-networks.md
       - reference/volumes.md
       - reference/backups.md
       - reference/nodes.md

@@ -25,9 +25,20 @@ const UNITS: Readonly<Record<string, number>> = {
 
 /** The other reference pages quote commands in part, or are generated from the commands. */
 const REFERENCE_WITH_COMMANDS = `access backups chaos deployments failures images logs networking
-  networks nodes paths secrets security services stacks swarm-differences updates volumes`.split(
+  nodes overlay-networks paths secrets security services stacks swarm-differences updates volumes`.split(
   /\s+/,
 );
+
+/**
+ * What releases name in their help and their examples, as paths in the package. Users keep copies of
+ * the examples, so these pages keep their names.
+ */
+const RELEASED_ADDRESSES = [
+  "docs/README.md",
+  "docs/guides/database.md",
+  "docs/guides/postgres-ha.md",
+  "docs/operations/one-server.md",
+];
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
@@ -97,11 +108,15 @@ describe("the manual", () => {
     expect(listed).to.have.members(pages);
   });
 
-  it("keeps the pages that released builds name in their help and examples", () => {
-    const released = ["docs/README.md", "docs/guides/database.md"];
+  it("keeps every address that the help and the examples give, now or in a release", () => {
     const texts = [HELP_FOOTER, ...findFiles("examples/**").map(read)];
-    const named = texts.join("\n").match(/docs\/[\w/-]+\.md/g) ?? [];
-    expect([...released, ...named].filter((path) => !existsSync(path))).to.deep.equal([]);
+    const current = texts.join("\n").match(/docs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [];
+    expect(current).not.to.deep.equal([]);
+    for (const address of [...RELEASED_ADDRESSES, ...current]) {
+      const [path = "", anchor] = address.split("#");
+      expect(existsSync(path), address).to.equal(true);
+      if (anchor !== undefined) expect([...anchorsIn(read(path))], address).to.include(anchor);
+    }
   });
 
   it("keeps the anchors that released source and upgrade notes link to", () => {

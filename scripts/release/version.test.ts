@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { planVersionChange, VERSIONED_FILES } from "./version.ts";
 
 describe("a change of the version", () => {
-  const paths = [...VERSIONED_FILES, "docs/operations/install.md"];
+  const paths = [...VERSIONED_FILES, "docs/operations/install-on-servers.md"];
   const files: ReadonlyMap<string, string> = new Map(
     paths.map((path) => [path, readFileSync(path, "utf8")]),
   );

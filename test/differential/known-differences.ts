@@ -121,7 +121,8 @@ const NETWORKS: readonly KnownDifference[] = [
     topic: "Subnet that is not given",
     docker: "`/24` for an overlay and `ingress`, `/16` for a bridge",
     skein: "`/23` for an overlay, `/16` for `ingress`, `/20` for a bridge",
-    reason: "Skein has its own [address pools](networks.md#address-space). `--subnet` sets another",
+    reason:
+      "Skein has its own [address pools](overlay-networks.md#address-space). `--subnet` sets another",
     facts: {
       "inspect *.overlay.IPPrefixLen": "23",
       "inspect *.ingress.IPPrefixLen": "16",
