@@ -25,13 +25,12 @@ const UNITS: Readonly<Record<string, number>> = {
 
 /** The other reference pages quote commands in part, or are generated from the commands. */
 const REFERENCE_WITH_COMMANDS = `access backups chaos deployments failures images logs networking
-  nodes overlay-networks paths secrets security services stacks swarm-differences updates volumes`.split(
-  /\s+/,
-);
+  nodes overlay-networks paths secrets security services stacks swarm-differences updates
+  volumes`.split(/\s+/);
 
 /**
- * What releases name in their help and their examples, as paths in the package. Users keep copies of
- * the examples, so these pages keep their names.
+ * What releases name in their help and their examples, as paths in the package. Users keep copies
+ * of the examples, so these pages keep their names.
  */
 const RELEASED_ADDRESSES = [
   "docs/README.md",
