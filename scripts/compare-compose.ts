@@ -9,10 +9,10 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { loadComposeTree } from "@skein/cli/stack/load";
-import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
-import type { StackService } from "@skein/common/compose/service";
-import { type ComposeStack, readComposeStack } from "@skein/common/compose/stack";
-import { type ComposeDiagnostic, isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
+import { type StackNameResolver, toServiceSpec } from "@skein/compose/engine-spec";
+import type { StackService } from "@skein/compose/service";
+import { type ComposeStack, readComposeStack } from "@skein/compose/stack";
+import { type ComposeDiagnostic, isMap, mapAt, type YamlTree } from "@skein/compose/tree";
 
 const NAMES: StackNameResolver = {
   stack: "stack",

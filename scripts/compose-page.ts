@@ -1,6 +1,6 @@
 /** Prints docs/reference/compose.md; with `--write`, writes it. */
 import { writeFileSync } from "node:fs";
-import { renderComposeReference } from "@skein/common/compose/support-page";
+import { renderComposeReference } from "../packages/compose/src/support-page.ts";
 
 if (process.argv.includes("--write"))
   writeFileSync("docs/reference/compose.md", renderComposeReference());

@@ -95,7 +95,7 @@ function checkNode(context: Context, node: ts.Node): void {
 }
 
 function checkRemovals({ path, source, add }: Context): void {
-  if (path === REMOVE_TREE_FILE || !/^packages\/(common|manager|worker)\//.test(path)) return;
+  if (path === REMOVE_TREE_FILE || !/^packages\/(common|raft|manager|worker)\//.test(path)) return;
   const found: ts.Node[] = [];
   const visit = (node: ts.Node): void => {
     if (isRecursiveRemoval(node)) found.push(node);

@@ -83,7 +83,7 @@ export function isTestCode(path: string): boolean {
 }
 
 /** These fixtures must give the same result from the same seed, so they are checked as core. */
-const PURE_FIXTURES = /\/src\/(raft\/testing\/|store\/.*testing\.ts$|agent\/testing\.ts$)/;
+const PURE_FIXTURES = /\/raft\/src\/testing\/|\/src\/(store\/.*testing|agent\/testing)\.ts$/;
 
 export function zoneOf(path: string): Zone {
   if (isTestCode(path) && !PURE_FIXTURES.test(path)) return "test";
@@ -96,10 +96,13 @@ export function zoneOf(path: string): Zone {
 /** Packages a package may import. Only the replay runs the code of manager and worker. */
 export const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   common: ["common"],
-  manager: ["manager", "common"],
-  worker: ["worker", "common"],
-  replay: ["replay", "manager", "worker", "common"],
-  cli: ["cli", "common", "dashboard", "replay"],
+  raft: ["raft", "common"],
+  gossip: ["gossip", "common"],
+  compose: ["compose", "common"],
+  manager: ["manager", "raft", "gossip", "compose", "common"],
+  worker: ["worker", "gossip", "common"],
+  replay: ["replay", "raft", "gossip", "manager", "worker", "common"],
+  cli: ["cli", "compose", "common", "dashboard", "replay"],
   dashboard: ["dashboard"],
 };
 
@@ -109,10 +112,13 @@ export const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
  */
 export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   common: words(
-    "*.ts io model wire host recording gossip relay bundle image api trust compose dockerfile preflight system",
+    "*.ts io model wire host recording relay bundle image api trust dockerfile preflight system",
   ),
+  raft: words("*.ts testing wal"),
+  gossip: words("*.ts"),
+  compose: words("*.ts"),
   manager: words(
-    "limits.ts raft store recording wal log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
+    "limits.ts store recording log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
   ),
   worker: words(
     "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent eviction images builder bundles volume-jobs standalone api planes node main.ts",

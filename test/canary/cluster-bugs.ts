@@ -188,7 +188,7 @@ export const TIMEOUT_BUGS: readonly PlantedBug[] = [
     name: "the election timeout never grows",
     edits: [
       {
-        file: "packages/manager/src/raft/timing.ts",
+        file: "packages/raft/src/timing.ts",
         from: "electionSlackMsMax: RAFT_ELECTION_SLACK_MS_MAX,",
         to: "electionSlackMsMax: 0,",
       },

@@ -1,7 +1,7 @@
 /** Bugs planted in Raft's membership changes. */
 import type { PlantedBug } from "./planted-bug.ts";
 
-const RAFT = "packages/manager/src/raft";
+const RAFT = "packages/raft/src";
 const CHANGE = `${RAFT}/membership-change.ts`;
 const STORM = { kind: "storm", seeds: 150 } as const;
 const SCENARIOS = { kind: "tests", files: ["test/scenarios/membership.test.ts"] } as const;

@@ -35,7 +35,7 @@ describe("planted bugs", function () {
     { kind: "set simulator", seeds: 2 },
     { kind: "deployment simulator", seeds: 2 },
     { kind: "storm", seeds: 50 },
-    { kind: "tests", files: ["packages/manager/src/wal/batch.test.ts"] },
+    { kind: "tests", files: ["packages/raft/src/wal/batch.test.ts"] },
   ] as const;
   for (const hunt of sound) {
     const found = enlist(queue, (lane) => lane.run(hunt));

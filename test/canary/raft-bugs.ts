@@ -1,7 +1,7 @@
 /** Bugs planted into Raft and into the driver that owns "persist before send". */
 import type { PlantedBug } from "./planted-bug.ts";
 
-const RAFT = "packages/manager/src/raft";
+const RAFT = "packages/raft/src";
 const SIMULATOR = { kind: "simulator", seeds: 24 } as const;
 const RAFT_SIMULATOR = { kind: "raft simulator", seeds: 40 } as const;
 const STORM = { kind: "storm", seeds: 150 } as const;

@@ -1,7 +1,7 @@
 /** Bugs planted into the write-ahead log and the store. */
 import type { PlantedBug } from "./planted-bug.ts";
 
-const WAL = "packages/manager/src/wal";
+const WAL = "packages/raft/src/wal";
 const STORE = "packages/manager/src/store";
 const SIMULATOR = { kind: "simulator", seeds: 24 } as const;
 const RAFT_SIMULATOR = { kind: "raft simulator", seeds: 40 } as const;

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { Result } from "@skein/common/result";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { createStore } from "@skein/manager/store/store";
-import { type OpenedRaftStorage, openRaftStorage } from "@skein/manager/wal/open-storage";
-import type { StorageError } from "@skein/manager/wal/raft-storage";
+import { type OpenedRaftStorage, openRaftStorage } from "@skein/raft/wal/open-storage";
+import type { StorageError } from "@skein/raft/wal/raft-storage";
 import { expect } from "chai";
 import { DIRECTORY, WalWorld } from "../sim/wal/harness.ts";
 

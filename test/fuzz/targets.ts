@@ -43,7 +43,6 @@ import {
   callResponseBatchSchema,
 } from "@skein/manager/api/shell/forward/call-messages";
 import { archiveAckSchema } from "@skein/manager/bundles/bundle-store";
-import { raftConfigurationSchema, raftMessageSchema } from "@skein/manager/raft/protocol";
 import {
   managerAnnouncementResponseSchema,
   managerAnnouncementSchema,
@@ -52,6 +51,7 @@ import { digestMessageSchema } from "@skein/manager/replication/peer-messages";
 import { snapshotMessageSchema } from "@skein/manager/replication/snapshot-transfer";
 import { commandEnvelopeSchema } from "@skein/manager/store/command";
 import { createStore } from "@skein/manager/store/store";
+import { raftConfigurationSchema, raftMessageSchema } from "@skein/raft/protocol";
 import { parseRequestHead, parseResponseHead } from "@skein/worker/dataplane/http/http-head";
 import { decodeStreamMessage } from "@skein/worker/dataplane/stream-batch";
 import { encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";

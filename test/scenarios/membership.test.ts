@@ -1,14 +1,14 @@
 /** Configuration changes in which one member at a time is lost or removed. */
 import { raftId, term } from "@skein/common/ids";
 import { instant } from "@skein/common/time";
-import { forceNewCluster } from "@skein/manager/raft/force-new-cluster";
-import { decodeConfiguration } from "@skein/manager/raft/membership";
-import type { MemberChange, RaftConfiguration, RaftEffect } from "@skein/manager/raft/protocol";
-import { computeQuorumValue, voteOutcome } from "@skein/manager/raft/quorum";
-import { createRaft } from "@skein/manager/raft/raft";
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
-import { ballot, heartbeat, TestMember } from "@skein/manager/raft/testing/test-member";
+import { forceNewCluster } from "@skein/raft/force-new-cluster";
+import type { MemberChange, RaftConfiguration, RaftEffect } from "@skein/raft/protocol";
+import { computeQuorumValue, voteOutcome } from "@skein/raft/quorum";
+import { createRaft } from "@skein/raft/raft";
 import { expect } from "chai";
+import { decodeConfiguration } from "../../packages/raft/src/membership.ts";
+import { TestCluster } from "../../packages/raft/src/testing/test-cluster.ts";
+import { ballot, heartbeat, TestMember } from "../../packages/raft/src/testing/test-member.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const FIVE = ["n1", "n2", "n3", "n4", "n5"];

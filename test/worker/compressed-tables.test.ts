@@ -1,10 +1,10 @@
-import type { StoreTableMessage } from "@skein/common/gossip/table-entries";
 import { nodeId } from "@skein/common/ids";
 import { MESSAGE_BYTES_MAX } from "@skein/common/limits";
 import { ok } from "@skein/common/result";
 import { deflateMessage, inflateMessage } from "@skein/common/system/link/deflate";
 import { encode } from "@skein/common/wire/codec";
 import { RouteHistory } from "@skein/common/wire/route-history";
+import type { StoreTableMessage } from "@skein/gossip/table-entries";
 import { TableEncoder } from "@skein/manager/leader/table-encoder";
 import { decodeLeaderMessage } from "@skein/worker/agent/leader-links";
 import { expect } from "chai";

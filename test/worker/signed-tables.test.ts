@@ -1,13 +1,7 @@
 /**
  * Gossip members accept member and route tables from each other only with a manager's signature.
  */
-import { createGossip } from "@skein/common/gossip/gossip";
-import {
-  type GossipInput,
-  MEMBERS_NAMESPACE,
-  ROUTES_NAMESPACE,
-} from "@skein/common/gossip/protocol";
-import { encodeTableEntries, type StoreTableMessage } from "@skein/common/gossip/table-entries";
+
 import { clusterId, nodeId } from "@skein/common/ids";
 import { isSignedByManager } from "@skein/common/system/crypto/table-signature";
 import { systemClock } from "@skein/common/system/system-clock";
@@ -15,6 +9,9 @@ import { createRootCa, issueNodeCertificate } from "@skein/common/system/tls/cer
 import { type NodeIdentity, parseNodeIdentity } from "@skein/common/system/tls/identity";
 import { instant } from "@skein/common/time";
 import type { GossipDelta, GossipMessage } from "@skein/common/wire/gossip-messages";
+import { createGossip } from "@skein/gossip/gossip";
+import { type GossipInput, MEMBERS_NAMESPACE, ROUTES_NAMESPACE } from "@skein/gossip/protocol";
+import { encodeTableEntries, type StoreTableMessage } from "@skein/gossip/table-entries";
 import { TableSigner } from "@skein/manager/trust/table-signer";
 import { TableAssembler } from "@skein/worker/agent/table-assembler";
 import { SignedTableVerifier } from "@skein/worker/discovery/table-verifier";

@@ -2,9 +2,9 @@
 import { unreachable } from "@skein/common/assert";
 import type { Wake } from "@skein/common/host/machine";
 import type { RaftId } from "@skein/common/ids";
-import { describeRaftMessage, describeSnapshot } from "@skein/manager/raft/describe";
-import type { RaftEffect, RaftInput, RaftMessageOf } from "@skein/manager/raft/protocol";
-import type { RaftStatus } from "@skein/manager/raft/status";
+import { describeRaftMessage, describeSnapshot } from "@skein/raft/describe";
+import type { RaftEffect, RaftInput, RaftMessageOf } from "@skein/raft/protocol";
+import type { RaftStatus } from "@skein/raft/status";
 
 export function describeRaftInput(input: RaftInput | Wake): string {
   switch (input.kind) {

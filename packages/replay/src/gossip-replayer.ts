@@ -1,13 +1,14 @@
 /** Runs a recorded gossip member again, and checks its invariants. */
-import { describeGossipEffect, describeGossipMessage } from "@skein/common/gossip/describe";
-import type { Gossip } from "@skein/common/gossip/gossip";
-import { RECORDED_GOSSIP, restoreGossip } from "@skein/common/gossip/gossip-recording";
-import { checkGossipInvariants } from "@skein/common/gossip/invariants";
-import type { FailureEvidence, GossipEffect, GossipInput } from "@skein/common/gossip/protocol";
-import { MEMBERS_NAMESPACE, ROUTES_NAMESPACE } from "@skein/common/gossip/protocol";
+
 import type { Wake } from "@skein/common/host/machine";
 import type { NodeId } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
+import { describeGossipEffect, describeGossipMessage } from "@skein/gossip/describe";
+import type { Gossip } from "@skein/gossip/gossip";
+import { RECORDED_GOSSIP, restoreGossip } from "@skein/gossip/gossip-recording";
+import { checkGossipInvariants } from "@skein/gossip/invariants";
+import type { FailureEvidence, GossipEffect, GossipInput } from "@skein/gossip/protocol";
+import { MEMBERS_NAMESPACE, ROUTES_NAMESPACE } from "@skein/gossip/protocol";
 import { formatShortList } from "./format.ts";
 import type {
   RecordedRandom,

@@ -13,7 +13,7 @@ import {
   toLiveRaftStatus,
 } from "@skein/manager/api/live/raft-watch";
 import { findServiceProblems } from "@skein/manager/api/status/service-problems";
-import type { RaftEntry } from "@skein/manager/raft/protocol";
+import type { RaftEntry } from "@skein/raft/protocol";
 import { RaftReplayer } from "./raft-replayer.ts";
 import type { IncidentReplay } from "./replay.ts";
 

@@ -3,9 +3,9 @@
  * step. A recording has gaps, so what was not recorded gets the benefit of the doubt.
  */
 import type { LogIndex, RaftId, Term } from "@skein/common/ids";
-import { createRaftClusterInvariants } from "@skein/manager/raft/invariants";
-import type { RaftEffect } from "@skein/manager/raft/protocol";
-import type { Raft } from "@skein/manager/raft/raft";
+import { createRaftClusterInvariants } from "@skein/raft/invariants";
+import type { RaftEffect } from "@skein/raft/protocol";
+import type { Raft } from "@skein/raft/raft";
 import type { RaftStepRecord } from "./raft-replayer.ts";
 
 type Persist = Extract<RaftEffect, { readonly kind: "persist" }>;

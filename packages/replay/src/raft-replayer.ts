@@ -2,15 +2,15 @@
 import type { Wake } from "@skein/common/host/machine";
 import type { RaftId } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
+import { restoreRaftInput } from "@skein/manager/recording/raft-inputs";
+import { RECORDED_RAFT, restoreRaft } from "@skein/manager/recording/raft-recording";
 import {
   describeConfiguration,
   describeRaftEffect,
   describeRaftMessage,
-} from "@skein/manager/raft/describe";
-import type { RaftEffect, RaftInput, RaftMessage } from "@skein/manager/raft/protocol";
-import type { RaftMachine } from "@skein/manager/raft/raft";
-import { restoreRaftInput } from "@skein/manager/recording/raft-inputs";
-import { RECORDED_RAFT, restoreRaft } from "@skein/manager/recording/raft-recording";
+} from "@skein/raft/describe";
+import type { RaftEffect, RaftInput, RaftMessage } from "@skein/raft/protocol";
+import type { RaftMachine } from "@skein/raft/raft";
 import { describeRaftInput, explainVote, type ReceivedVoteRequest } from "./describe-raft.ts";
 import type {
   RecordedRandom,

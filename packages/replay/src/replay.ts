@@ -4,8 +4,8 @@
  */
 import { must } from "@skein/common/assert";
 import type { Incident } from "@skein/common/recording/incident";
-import type { Raft } from "@skein/manager/raft/raft";
 import type { Store } from "@skein/manager/store/store";
+import type { Raft } from "@skein/raft/raft";
 import { analyzeIncident, type IncidentAnalysis } from "./analysis.ts";
 import { RaftReplayer } from "./raft-replayer.ts";
 import type { ReplayMarker, StateMachineReplayer } from "./replayer.ts";

@@ -7,10 +7,10 @@ import { Recorder } from "@skein/common/recording/recorder";
 import { Redactor } from "@skein/common/recording/redact";
 import { decodeRecordingSegment, encodeRecordingFrame } from "@skein/common/recording/segment";
 import { instant, wallTime } from "@skein/common/time";
-import { describeRaftStatus } from "@skein/manager/raft/describe";
-import { runChaos } from "@skein/manager/raft/testing/chaos";
-import { seededRandom } from "@skein/manager/raft/testing/random";
 import { createRecordedRaft } from "@skein/manager/recording/raft-recording";
+import { describeRaftStatus } from "@skein/raft/describe";
+import { runChaos } from "@skein/raft/testing/chaos";
+import { seededRandom } from "@skein/raft/testing/random";
 import { expect } from "chai";
 import { IncidentReplay } from "./replay.ts";
 

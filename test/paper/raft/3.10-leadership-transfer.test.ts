@@ -1,7 +1,7 @@
 /** Ongaro's thesis, section 3.10: leadership transfer in its four steps. */
 import { raftId } from "@skein/common/ids";
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
 import { expect } from "chai";
+import { TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
 
 describe("raft thesis 3.10: leadership transfer", () => {
   it("stops proposals, completes the target's log, and the target wins the next term", () => {

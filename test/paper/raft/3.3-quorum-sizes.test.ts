@@ -2,7 +2,7 @@
 
 import { raftId } from "@skein/common/ids";
 import { explainManagerCount, faultTolerance, quorumSize } from "@skein/common/model/manager-count";
-import { computeQuorumValue } from "@skein/manager/raft/quorum";
+import { computeQuorumValue } from "@skein/raft/quorum";
 import { expect } from "chai";
 
 const SIZES = [

@@ -1,5 +1,6 @@
 /** Ongaro's thesis, section 3.3: terms are a logical clock; every message carries one. */
 import { term } from "@skein/common/ids";
+import { expect } from "chai";
 import {
   accepted,
   append,
@@ -9,8 +10,7 @@ import {
   heartbeat,
   rejected,
   TestMember,
-} from "@skein/manager/raft/testing/test-member";
-import { expect } from "chai";
+} from "../../../packages/raft/src/testing/test-member.ts";
 
 describe("raft thesis 3.3: terms", () => {
   const later = [

@@ -1,9 +1,14 @@
 /** Ongaro's thesis, section 3.4: leader election, with the restriction of 3.6.1. */
 import { raftId } from "@skein/common/ids";
-import { seededRandom } from "@skein/manager/raft/testing/random";
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
-import { ballot, electedMember, grant, TestMember } from "@skein/manager/raft/testing/test-member";
+import { seededRandom } from "@skein/raft/testing/random";
 import { expect } from "chai";
+import { TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
+import {
+  ballot,
+  electedMember,
+  grant,
+  TestMember,
+} from "../../../packages/raft/src/testing/test-member.ts";
 
 const FIVE = ["n1", "n2", "n3", "n4", "n5"];
 

@@ -2,15 +2,16 @@
  * Ongaro's thesis, section 3.5: log replication; the logs of figure 3.6 (figure 7 of the Raft
  * paper).
  */
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
+
+import { expect } from "chai";
+import { TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
 import {
   accepted,
   append,
   electedMember,
   entriesFrom,
   TestMember,
-} from "@skein/manager/raft/testing/test-member";
-import { expect } from "chai";
+} from "../../../packages/raft/src/testing/test-member.ts";
 
 describe("raft thesis 3.5: log replication", () => {
   it("the leader appends first, then sends the entry with what precedes it", () => {

@@ -9,9 +9,14 @@
  */
 import { raftId } from "@skein/common/ids";
 import { later } from "@skein/common/time";
-import { type Packet, TestCluster } from "@skein/manager/raft/testing/test-cluster";
-import { accepted, append, electedMember, entry } from "@skein/manager/raft/testing/test-member";
 import { expect } from "chai";
+import { type Packet, TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
+import {
+  accepted,
+  append,
+  electedMember,
+  entry,
+} from "../../../packages/raft/src/testing/test-member.ts";
 
 const SERVERS = ["s1", "s2", "s3", "s4", "s5"];
 

@@ -1,8 +1,8 @@
 /** Ongaro's thesis, section 6.4: read-only queries without the log, in five steps. */
 import { logIndex, term } from "@skein/common/ids";
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
-import { accepted, electedMember } from "@skein/manager/raft/testing/test-member";
 import { expect } from "chai";
+import { TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
+import { accepted, electedMember } from "../../../packages/raft/src/testing/test-member.ts";
 
 describe("raft thesis 6.4: read-only queries", () => {
   it("1: wait until an entry of the leader's term is committed", () => {

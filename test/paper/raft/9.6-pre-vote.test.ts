@@ -1,7 +1,13 @@
 /** Ongaro's thesis, section 9.6: pre-vote keeps a returning member from disturbing the cluster. */
-import { TestCluster } from "@skein/manager/raft/testing/test-cluster";
-import { ballot, grant, heartbeat, TestMember } from "@skein/manager/raft/testing/test-member";
+
 import { expect } from "chai";
+import { TestCluster } from "../../../packages/raft/src/testing/test-cluster.ts";
+import {
+  ballot,
+  grant,
+  heartbeat,
+  TestMember,
+} from "../../../packages/raft/src/testing/test-member.ts";
 
 describe("raft thesis 9.6: preventing disruptions", () => {
   it("a pre-candidate asks for its next term without entering it, and writes nothing", () => {

@@ -1,8 +1,8 @@
 /** Performs an operator's actions with the functions that the API's routes call. */
 import { assert, must, unreachable } from "@skein/common/assert";
-import type { YamlTree } from "@skein/common/compose/tree";
 import type { Service } from "@skein/common/model/service";
 import type { StackRevision } from "@skein/common/model/stack";
+import type { YamlTree } from "@skein/compose/tree";
 import { serviceSpecToEngine } from "@skein/manager/api/engine/service";
 import { buildServiceUpdate, createNameResolvers } from "@skein/manager/api/services";
 import { buildRollbackRequest } from "@skein/manager/api/stack/deploy";

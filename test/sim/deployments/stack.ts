@@ -1,8 +1,8 @@
 /** Plans the simulators' stack as `skein stack deploy` does. */
 import { must } from "@skein/common/assert";
-import type { YamlTree } from "@skein/common/compose/tree";
 import type { SiteEntry } from "@skein/common/model/site";
 import { fail } from "@skein/common/result";
+import type { YamlTree } from "@skein/compose/tree";
 import { planStackDeployment } from "@skein/manager/api/stack/deploy";
 import type { StackRequest } from "@skein/manager/api/stack/types";
 import type { Command } from "@skein/manager/store/command";

@@ -2,16 +2,13 @@
  * A simulated cluster of gossip members with one clock and one seed. It measures when members learn
  * of changes, and records every live member that was declared dead.
  */
-import { createGossip, type GossipOptions } from "@skein/common/gossip/gossip";
-import { isSameRootHash } from "@skein/common/gossip/hash";
-import { encodeMemberEntry } from "@skein/common/gossip/member-info";
-import {
-  type GossipEffect,
-  type GossipEntry,
-  MEMBERS_NAMESPACE,
-} from "@skein/common/gossip/protocol";
-import { computeRootHash } from "@skein/common/gossip/state";
+
+import { isSameRootHash } from "@skein/common/hash";
 import { type NodeId, nodeId } from "@skein/common/ids";
+import { createGossip, type GossipOptions } from "@skein/gossip/gossip";
+import { encodeMemberEntry } from "@skein/gossip/member-info";
+import { type GossipEffect, type GossipEntry, MEMBERS_NAMESPACE } from "@skein/gossip/protocol";
+import { computeRootHash } from "@skein/gossip/state";
 import { SimClock } from "../sim-clock.ts";
 import { SimRandom } from "../sim-random.ts";
 import { Fabric } from "./fabric.ts";

@@ -3,13 +3,13 @@
  * and addresses (moby's libnetwork/networkdb, fixed there from 2024 to 2026).
  */
 
-import { GOSSIP_TOMBSTONE_MS, GossipNamespaces } from "@skein/common/gossip/namespaces";
-import { pickIndirectProbers } from "@skein/common/gossip/probing";
 import { nodeId } from "@skein/common/ids";
 import { GOSSIP_DELTA_CHARACTERS_MAX } from "@skein/common/limits";
 import { instant } from "@skein/common/time";
 import { type GossipDelta, splitDeltas } from "@skein/common/wire/gossip-messages";
+import { GOSSIP_TOMBSTONE_MS, GossipNamespaces } from "@skein/gossip/namespaces";
 import { expect } from "chai";
+import { pickIndirectProbers } from "../../../packages/gossip/src/probing.ts";
 import { GossipWorld } from "./gossip-world.ts";
 import type { SimMember } from "./sim-member.ts";
 

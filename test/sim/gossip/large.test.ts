@@ -3,8 +3,8 @@
  * members at once, and an isolated member that suspects itself instead of the others.
  */
 
-import { computeRootHash } from "@skein/common/gossip/state";
 import { GOSSIP_TREE_THRESHOLD } from "@skein/common/limits";
+import { computeRootHash } from "@skein/gossip/state";
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
 import { GossipWorld } from "./gossip-world.ts";

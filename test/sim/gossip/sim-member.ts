@@ -1,13 +1,13 @@
 /** One simulated gossip member: the production state machine and driver in a simulated process. */
 
-import { describeGossip } from "@skein/common/gossip/describe";
-import { createGossip, type Gossip, type GossipOptions } from "@skein/common/gossip/gossip";
-import { checkGossipInvariants } from "@skein/common/gossip/invariants";
-import type { GossipEffect, GossipInput } from "@skein/common/gossip/protocol";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import type { NodeId } from "@skein/common/ids";
 import type { LinkCloseInfo } from "@skein/common/io/network";
 import type { GossipMessage } from "@skein/common/wire/gossip-messages";
+import { describeGossip } from "@skein/gossip/describe";
+import { createGossip, type Gossip, type GossipOptions } from "@skein/gossip/gossip";
+import { checkGossipInvariants } from "@skein/gossip/invariants";
+import type { GossipEffect, GossipInput } from "@skein/gossip/protocol";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { Fabric, Pair } from "./fabric.ts";
 

@@ -1,6 +1,6 @@
 /** The faults of a Raft-only run. Each kind is enabled or disabled for the whole run. */
-import type { MemberChange } from "@skein/manager/raft/protocol";
-import { isMember } from "@skein/manager/raft/quorum";
+import type { MemberChange } from "@skein/raft/protocol";
+import { isMember } from "@skein/raft/quorum";
 import type { SimRandom } from "../sim-random.ts";
 import type { RaftMember } from "./raft-member.ts";
 import type { RaftWorld } from "./raft-world.ts";

@@ -3,7 +3,7 @@
  * each direction can be cut separately. This is harsher than real links, which keep order.
  */
 import type { RaftId } from "@skein/common/ids";
-import type { RaftMessage } from "@skein/manager/raft/protocol";
+import type { RaftMessage } from "@skein/raft/protocol";
 import type { SimClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { RaftMember } from "./raft-member.ts";

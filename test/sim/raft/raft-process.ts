@@ -8,6 +8,11 @@ import { assert, must, unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import { type LogIndex, logIndex, type RaftId, type Term } from "@skein/common/ids";
 import { decode } from "@skein/common/wire/codec";
+import type { LogCompactionOptions } from "@skein/manager/replication/dependencies";
+import { PendingProposals } from "@skein/manager/replication/proposals";
+import { createRaftHost } from "@skein/manager/replication/raft-host";
+import { PendingReads } from "@skein/manager/replication/reads";
+import { createRaftRequestIdSource } from "@skein/manager/replication/tokens";
 import {
   type MemberChange,
   type RaftConfiguration,
@@ -17,15 +22,10 @@ import {
   type RaftMessage,
   raftConfigurationSchema,
   type SnapshotMeta,
-} from "@skein/manager/raft/protocol";
-import type { CreateRaftOptions, Raft } from "@skein/manager/raft/raft";
-import type { LogCompactionOptions } from "@skein/manager/replication/dependencies";
-import { PendingProposals } from "@skein/manager/replication/proposals";
-import { createRaftHost } from "@skein/manager/replication/raft-host";
-import { PendingReads } from "@skein/manager/replication/reads";
-import { createRaftRequestIdSource } from "@skein/manager/replication/tokens";
-import type { OpenedRaftStorage } from "@skein/manager/wal/open-storage";
-import type { RaftStorage } from "@skein/manager/wal/raft-storage";
+} from "@skein/raft/protocol";
+import type { CreateRaftOptions, Raft } from "@skein/raft/raft";
+import type { OpenedRaftStorage } from "@skein/raft/wal/open-storage";
+import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import type { Reading } from "../../linearizability/model.ts";
 import type { RegisterServer, WriteDone, WriteRequest } from "../clients/server.ts";
 import type { SimProcessClock } from "../sim-clock.ts";

@@ -1,7 +1,7 @@
 /** Draws the parameters of a Raft-only run from its seed: fault rates, cluster and limits. */
 import { type RaftId, raftId } from "@skein/common/ids";
-import type { RaftConfiguration } from "@skein/manager/raft/protocol";
-import type { RaftLimits } from "@skein/manager/raft/timing";
+import type { RaftConfiguration } from "@skein/raft/protocol";
+import type { RaftLimits } from "../../../packages/raft/src/timing.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { NetworkRates } from "./raft-network.ts";
 

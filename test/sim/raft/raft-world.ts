@@ -5,9 +5,9 @@
  */
 import { assert, must } from "@skein/common/assert";
 import { type LogIndex, type RaftId, raftId } from "@skein/common/ids";
-import type { RaftConfiguration } from "@skein/manager/raft/protocol";
-import { isMember, listMembers } from "@skein/manager/raft/quorum";
-import type { RaftLimits } from "@skein/manager/raft/timing";
+import type { RaftConfiguration } from "@skein/raft/protocol";
+import { isMember, listMembers } from "@skein/raft/quorum";
+import type { RaftLimits } from "../../../packages/raft/src/timing.ts";
 import type { ClientNode, ClientWorld } from "../clients/server.ts";
 import { SimClock } from "../sim-clock.ts";
 import { SimRandom } from "../sim-random.ts";

@@ -3,8 +3,8 @@
  * remembers the answers to requests, so a retry has no second effect. A snapshot includes both.
  */
 import { fail, ok, type Result } from "@skein/common/result";
-import type { RaftEntry } from "@skein/manager/raft/protocol";
 import type { CommandError, CommandResult } from "@skein/manager/store/command";
+import type { RaftEntry } from "@skein/raft/protocol";
 import type { Reading } from "../../linearizability/model.ts";
 import type { WriteIntent, WriteRequest } from "../clients/server.ts";
 

@@ -9,7 +9,7 @@
 import { crc32 } from "node:zlib";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
-import { type OpenedRaftStorage, openRaftStorage } from "@skein/manager/wal/open-storage";
+import { type OpenedRaftStorage, openRaftStorage } from "@skein/raft/wal/open-storage";
 import { seededRandom } from "../seeded-random.ts";
 import { type CrashLoss, type DiskCall, SimDisk } from "../sim-disk.ts";
 import { VirtualClock } from "../virtual-clock.ts";

@@ -1,6 +1,6 @@
 /** Failing and full disks. One I/O error stops the log; a full disk loses no acknowledged data. */
 import { logIndex } from "@skein/common/ids";
-import type { RaftStorage } from "@skein/manager/wal/raft-storage";
+import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import { expect } from "chai";
 import type { DiskCall } from "../sim-disk.ts";
 import {

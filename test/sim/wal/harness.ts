@@ -9,13 +9,13 @@ import type {
   RaftEntry,
   RecoveredRaftState,
   SnapshotMeta,
-} from "@skein/manager/raft/protocol";
+} from "@skein/raft/protocol";
 import {
   type OpenedRaftStorage,
   openRaftStorage,
   type RaftStorageOptions,
-} from "@skein/manager/wal/open-storage";
-import type { PersistEffect, RaftStorage, StorageError } from "@skein/manager/wal/raft-storage";
+} from "@skein/raft/wal/open-storage";
+import type { PersistEffect, RaftStorage, StorageError } from "@skein/raft/wal/raft-storage";
 import { seededRandom } from "../seeded-random.ts";
 import { SimDisk, type SimDiskOptions } from "../sim-disk.ts";
 import { VirtualClock } from "../virtual-clock.ts";

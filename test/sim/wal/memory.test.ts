@@ -8,8 +8,8 @@ import {
   TRAILING_LOG_BYTES_MAX,
 } from "@skein/manager/replication/snapshot-policy";
 import { StoreStateMachine } from "@skein/manager/replication/state-machine";
-import { openRaftStorage } from "@skein/manager/wal/open-storage";
-import type { RaftStorage } from "@skein/manager/wal/raft-storage";
+import { openRaftStorage } from "@skein/raft/wal/open-storage";
+import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import { expect } from "chai";
 import { effect, entry, hardState, meta, WalWorld } from "./harness.ts";
 

@@ -3,13 +3,8 @@
  * a recovery may return. It is slow and simple on purpose.
  */
 import type { Random } from "@skein/common/io/random";
-import type {
-  HardState,
-  RaftEntry,
-  RecoveredRaftState,
-  SnapshotMeta,
-} from "@skein/manager/raft/protocol";
-import type { PersistEffect } from "@skein/manager/wal/raft-storage";
+import type { HardState, RaftEntry, RecoveredRaftState, SnapshotMeta } from "@skein/raft/protocol";
+import type { PersistEffect } from "@skein/raft/wal/raft-storage";
 import { effect, entry, hardState, meta } from "./harness.ts";
 
 /** The result of all persist effects up to some moment. */

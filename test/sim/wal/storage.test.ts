@@ -1,7 +1,7 @@
 /** Tests the write-ahead log without faults: what is written is recovered, in the right order. */
 import { BugError } from "@skein/common/assert";
 import { clusterId, logIndex, raftId } from "@skein/common/ids";
-import type { RaftStorage } from "@skein/manager/wal/raft-storage";
+import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import { expect } from "chai";
 import {
   CONFIGURATION,

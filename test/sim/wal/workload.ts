@@ -1,8 +1,8 @@
 /** Drives a storage as a manager does: one persist at a time, with concurrent snapshots. */
 import { logIndex } from "@skein/common/ids";
 import type { Random } from "@skein/common/io/random";
-import type { RecoveredRaftState, SnapshotMeta } from "@skein/manager/raft/protocol";
-import type { PersistEffect, RaftStorage } from "@skein/manager/wal/raft-storage";
+import type { RecoveredRaftState, SnapshotMeta } from "@skein/raft/protocol";
+import type { PersistEffect, RaftStorage } from "@skein/raft/wal/raft-storage";
 import { effect, hardState, meta } from "./harness.ts";
 import type { Expectation, ModelLog } from "./model.ts";
 import {

@@ -2,8 +2,8 @@
 import { assert } from "@skein/common/assert";
 import { ok } from "@skein/common/result";
 import type { Manager } from "@skein/manager/manager";
-import { forceNewCluster } from "@skein/manager/raft/force-new-cluster";
-import { openRaftStorage } from "@skein/manager/wal/open-storage";
+import { forceNewCluster } from "@skein/raft/force-new-cluster";
+import { openRaftStorage } from "@skein/raft/wal/open-storage";
 import type { SimEndpoint } from "../sim-network.ts";
 
 export const openForcedStorage: typeof openRaftStorage = (options, done) =>

@@ -9,18 +9,18 @@
  */
 import { assert } from "@skein/common/assert";
 import type { RaftId } from "@skein/common/ids";
-import type { RaftClusterInvariants } from "@skein/manager/raft/invariants";
-import { createRaftClusterInvariants } from "@skein/manager/raft/invariants";
+import type { RaftClusterInvariants } from "@skein/raft/invariants";
+import { createRaftClusterInvariants } from "@skein/raft/invariants";
 import type {
   RaftEffect,
   RaftEntry,
   RaftInput,
   RaftMessage,
   RecoveredRaftState,
-} from "@skein/manager/raft/protocol";
-import type { CreateRaftOptions, Raft, RaftStatus } from "@skein/manager/raft/raft";
-import { createRaft } from "@skein/manager/raft/raft";
-import { MemoryDisk, type PersistEffect } from "@skein/manager/raft/testing/memory-disk";
+} from "@skein/raft/protocol";
+import type { CreateRaftOptions, Raft, RaftStatus } from "@skein/raft/raft";
+import { createRaft } from "@skein/raft/raft";
+import { MemoryDisk, type PersistEffect } from "../../../packages/raft/src/testing/memory-disk.ts";
 import type { Counts } from "../report.ts";
 
 /** A model of what one member's disk must contain. */

@@ -4,9 +4,9 @@ import { INCIDENT_FORMAT, type Incident } from "@skein/common/recording/incident
 import { Recorder } from "@skein/common/recording/recorder";
 import { createKeyedRedactor } from "@skein/common/system/telemetry/node-recording";
 import { instant, wallTime } from "@skein/common/time";
-import type { RaftEntry } from "@skein/manager/raft/protocol";
 import { StoreRecorder } from "@skein/manager/recording/store-recorder";
 import { createStore } from "@skein/manager/store/store";
+import type { RaftEntry } from "@skein/raft/protocol";
 import type { SimProcessClock } from "../sim-clock.ts";
 import { World, type WorldOptions } from "./world.ts";
 

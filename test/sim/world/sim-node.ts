@@ -9,7 +9,7 @@ import type { RefusalCause } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDeps } from "@skein/manager/replication/dependencies";
-import { openRaftStorage } from "@skein/manager/wal/open-storage";
+import { openRaftStorage } from "@skein/raft/wal/open-storage";
 import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { interpolateTree } from "@skein/common/compose/interpolate";
-import { readComposeStack } from "@skein/common/compose/stack";
-import { mapAt, type YamlTree } from "@skein/common/compose/tree";
+import { interpolateTree } from "@skein/compose/interpolate";
+import { readComposeStack } from "@skein/compose/stack";
+import { mapAt, type YamlTree } from "@skein/compose/tree";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import type { ImportResult } from "./imported.ts";

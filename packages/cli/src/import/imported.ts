@@ -1,7 +1,7 @@
 /** The result of an import: a Compose tree, and a report of what could not be converted. */
-import { escapeDollars } from "@skein/common/compose/interpolate";
-import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/common/compose/tree";
-import { joinKeyPath, scalarText } from "@skein/common/compose/tree";
+import { escapeDollars } from "@skein/compose/interpolate";
+import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/compose/tree";
+import { joinKeyPath, scalarText } from "@skein/compose/tree";
 
 export interface ImportResult {
   readonly tree: YamlTree;

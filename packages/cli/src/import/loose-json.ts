@@ -2,8 +2,9 @@
  * Reads JSON as PM2 does, with JavaScript syntax: comments, unquoted keys, single-quoted strings
  * and trailing commas. Once comments and strings are rewritten, the text is valid YAML.
  */
-import type { YamlTree } from "@skein/common/compose/tree";
+
 import { fail, type Result } from "@skein/common/result";
+import type { YamlTree } from "@skein/compose/tree";
 import { parseYamlTree } from "../stack/read-yaml.ts";
 
 const TOKEN = /"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\[^])*)'|\/\/[^\n]*|\/\*[^]*?\*\/|[:\t]/g;

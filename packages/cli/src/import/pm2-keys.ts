@@ -1,5 +1,5 @@
 /** The keys of a PM2 application: their aliases, and why some cannot be imported. */
-import type { YamlMap } from "@skein/common/compose/tree";
+import type { YamlMap } from "@skein/compose/tree";
 
 /** Aliases of keys. Every key may also be written in camel case. */
 const ALIASES: Readonly<Record<string, string>> = {

@@ -3,9 +3,9 @@
  *
  * Every key is either converted or reported. None is dropped silently.
  */
-import { escapeDollars } from "@skein/common/compose/interpolate";
-import type { YamlMap, YamlTree } from "@skein/common/compose/tree";
-import { isList, isMap, mapAt, scalarText } from "@skein/common/compose/tree";
+import { escapeDollars } from "@skein/compose/interpolate";
+import type { YamlMap, YamlTree } from "@skein/compose/tree";
+import { isList, isMap, mapAt, scalarText } from "@skein/compose/tree";
 import type { ImportResult } from "./imported.ts";
 import { ImportReport, ServiceNameAllocator, toComposeEnvironment } from "./imported.ts";
 import { explainPm2Key, normalizePm2Keys } from "./pm2-keys.ts";

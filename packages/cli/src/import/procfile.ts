@@ -1,6 +1,6 @@
 /** Makes a service of each line of a Procfile. `release` becomes a job that the others wait for. */
-import { escapeDollars } from "@skein/common/compose/interpolate";
-import type { YamlMap, YamlTree } from "@skein/common/compose/tree";
+import { escapeDollars } from "@skein/compose/interpolate";
+import type { YamlMap, YamlTree } from "@skein/compose/tree";
 import { ImportReport, type ImportResult, ServiceNameAllocator } from "./imported.ts";
 
 /** Foreman gives this port to the first process, so users expect it for `web`. */

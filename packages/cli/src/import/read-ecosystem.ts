@@ -5,8 +5,8 @@
 import { execFile } from "node:child_process";
 import { extname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { YamlTree } from "@skein/common/compose/tree";
 import { fail, type Result } from "@skein/common/result";
+import type { YamlTree } from "@skein/compose/tree";
 import { COMPOSE_FILE_BYTES_MAX } from "../limits.ts";
 import { readTextFile } from "../stack/read-text.ts";
 import { parseYamlTree } from "../stack/read-yaml.ts";

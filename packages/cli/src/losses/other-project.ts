@@ -1,8 +1,8 @@
 /** Decides whether a Compose file is of another project than the stack that it would replace. */
 
-import { pairsToMap } from "@skein/common/compose/merge-rules";
-import type { ProjectOrigin } from "@skein/common/compose/source-record";
-import { isList, isMap, mapAt, scalarText, type YamlTree } from "@skein/common/compose/tree";
+import { pairsToMap } from "@skein/compose/merge-rules";
+import type { ProjectOrigin } from "@skein/compose/source-record";
+import { isList, isMap, mapAt, scalarText, type YamlTree } from "@skein/compose/tree";
 import type { StackChangePlan } from "./plan.ts";
 
 export function isOtherProject(plan: StackChangePlan): boolean {

@@ -1,9 +1,9 @@
 /** What `findLosses` knows about a change, and what it returns. */
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
-import type { SourceRecord } from "@skein/common/compose/source-record";
-import type { YamlTree } from "@skein/common/compose/tree";
 import { splitAssignment } from "@skein/common/dockerfile/instructions";
+import type { SourceRecord } from "@skein/compose/source-record";
+import type { YamlTree } from "@skein/compose/tree";
 import type { LoadedStack } from "../stack/load.ts";
 import type { FormerFiles } from "../stack/source.ts";
 

@@ -1,6 +1,6 @@
 /** The cases of `findLosses` that compare a Compose project with its stack. */
-import { listServiceProfiles } from "@skein/common/compose/profiles";
-import { mapAt, scalarText } from "@skein/common/compose/tree";
+import { listServiceProfiles } from "@skein/compose/profiles";
+import { mapAt, scalarText } from "@skein/compose/tree";
 import { shellQuote } from "../output/text.ts";
 import type { StackInput } from "../stack/inputs.ts";
 import { isOtherProject } from "./other-project.ts";

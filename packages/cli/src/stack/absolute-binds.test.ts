@@ -1,5 +1,5 @@
 import type { NodePaths } from "@skein/common/api/path-check";
-import type { YamlMap } from "@skein/common/compose/tree";
+import type { YamlMap } from "@skein/compose/tree";
 import { expect } from "chai";
 import { findMissingBinds, listRequiredBinds } from "./absolute-binds.ts";
 

@@ -3,14 +3,14 @@
  * absolute sources that would stop a deployment halfway, so that it can be refused first.
  */
 import type { NodePaths } from "@skein/common/api/path-check";
+import { classifyDockerPath } from "@skein/common/model/docker-paths";
 import {
   type ComposeDiagnostic,
   isMap,
   mapAt,
   scalarText,
   type YamlTree,
-} from "@skein/common/compose/tree";
-import { classifyDockerPath } from "@skein/common/model/docker-paths";
+} from "@skein/compose/tree";
 import { findSubpath, listUses, type PathUse, runsContainer } from "./project-paths/uses.ts";
 
 /** The binds that a task needs at once, and whose source nothing in the stack could create. */

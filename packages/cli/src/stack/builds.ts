@@ -1,10 +1,10 @@
 /** The `build` keys of a Compose file. The cluster never sees them: it gets the built images. */
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { ComposeDiagnostics, ComposeField } from "@skein/common/compose/findings";
-import { extraHostsToList, pairsToMap } from "@skein/common/compose/merge-rules";
-import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
+import { ComposeDiagnostics, ComposeField } from "@skein/compose/findings";
+import { extraHostsToList, pairsToMap } from "@skein/compose/merge-rules";
+import { isMap, mapAt, type YamlTree } from "@skein/compose/tree";
 import { peekDockerfile } from "../build/context.ts";
 import type { ImageBuildOptions } from "../build/request.ts";
 import { readLabels } from "./project-paths/uses.ts";

@@ -1,8 +1,8 @@
 /** Hides the values in a revision's Compose file that may be passwords, and keeps their names. */
 import type { StackResponse } from "@skein/common/api/skein-responses";
-import { PATH_RECORD_KEY } from "@skein/common/compose/path-record";
-import { withoutSourceRecord } from "@skein/common/compose/source-record";
-import { isList, isMap, scalarText, type YamlTree } from "@skein/common/compose/tree";
+import { PATH_RECORD_KEY } from "@skein/compose/path-record";
+import { withoutSourceRecord } from "@skein/compose/source-record";
+import { isList, isMap, scalarText, type YamlTree } from "@skein/compose/tree";
 
 const SERVICE_KEYS =
   "image|ports|expose|restart|user|working_dir|profiles|depends_on|links|secrets|configs|" +

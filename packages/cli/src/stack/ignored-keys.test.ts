@@ -1,4 +1,4 @@
-import { readComposeStack } from "@skein/common/compose/stack";
+import { readComposeStack } from "@skein/compose/stack";
 import { expect } from "chai";
 import { formatIgnoredKeys } from "./ignored-keys.ts";
 

@@ -1,5 +1,5 @@
 /** Warnings about keys without effect. Services often share one through an anchor. */
-import type { ComposeDiagnostic } from "@skein/common/compose/tree";
+import type { ComposeDiagnostic } from "@skein/compose/tree";
 
 /** Services that one warning names. It counts the others. */
 const NAMED_SERVICES_MAX = 3;

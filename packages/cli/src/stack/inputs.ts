@@ -1,6 +1,6 @@
 /** Finds what a Compose project takes from outside its files, and has no default for. */
-import type { Substitution, VariableUse } from "@skein/common/compose/interpolate";
-import { isList, isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
+import type { Substitution, VariableUse } from "@skein/compose/interpolate";
+import { isList, isMap, mapAt, type YamlTree } from "@skein/compose/tree";
 
 export interface StackInput {
   readonly kind: "variable" | "env-file";

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { mapAt, type YamlMap } from "@skein/common/compose/tree";
+import { mapAt, type YamlMap } from "@skein/compose/tree";
 import { expect } from "chai";
 import { COMPOSE_FILE_BYTES_MAX, CONFIG_BYTES_MAX } from "../limits.ts";
 import { type LoadedStack, loadComposeTree, loadStack, type StackLoadOptions } from "./load.ts";

@@ -7,24 +7,20 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { ComposeVariables } from "@skein/common/compose/interpolate";
-import { finishComposeMerge, mergeComposeFiles } from "@skein/common/compose/merge";
-import {
-  filterByProfiles,
-  listProfiles,
-  listServiceProfiles,
-} from "@skein/common/compose/profiles";
-import type { StackService } from "@skein/common/compose/service";
-import type { SourceRecord } from "@skein/common/compose/source-record";
-import { readComposeStack } from "@skein/common/compose/stack";
+import { fail, ok, type Result } from "@skein/common/result";
+import type { ComposeVariables } from "@skein/compose/interpolate";
+import { finishComposeMerge, mergeComposeFiles } from "@skein/compose/merge";
+import { filterByProfiles, listProfiles, listServiceProfiles } from "@skein/compose/profiles";
+import type { StackService } from "@skein/compose/service";
+import type { SourceRecord } from "@skein/compose/source-record";
+import { readComposeStack } from "@skein/compose/stack";
 import {
   type ComposeDiagnostic,
   isMap,
   mapAt,
   scalarText,
   type YamlTree,
-} from "@skein/common/compose/tree";
-import { fail, ok, type Result } from "@skein/common/result";
+} from "@skein/compose/tree";
 import { readStackBuilds, withBuiltImages } from "./builds.ts";
 import { listSubstitutedInputs, type StackInput, withIndirectInputs } from "./inputs.ts";
 import { ComposeLoader } from "./loader.ts";

@@ -2,18 +2,18 @@
  * Reads Compose files and the files that they refer to, and collects errors with their location.
  */
 import { dirname, resolve } from "node:path";
-import { parseEnvFile } from "@skein/common/compose/env-file";
-import { type ComposeFileSource, resolveExtends } from "@skein/common/compose/extends";
+import { parseEnvFile } from "@skein/compose/env-file";
+import { type ComposeFileSource, resolveExtends } from "@skein/compose/extends";
 import {
   type ComposeVariables,
   interpolateText,
   interpolateTree,
   type Substitution,
   type VariableUse,
-} from "@skein/common/compose/interpolate";
-import { mergeComposeFiles } from "@skein/common/compose/merge";
-import type { ComposeDiagnostic, YamlTree } from "@skein/common/compose/tree";
-import { isList, isMap, scalarText } from "@skein/common/compose/tree";
+} from "@skein/compose/interpolate";
+import { mergeComposeFiles } from "@skein/compose/merge";
+import type { ComposeDiagnostic, YamlTree } from "@skein/compose/tree";
+import { isList, isMap, scalarText } from "@skein/compose/tree";
 import { listRelativeBinds, resolveComposePaths } from "./paths.ts";
 import { readTextFile } from "./read-text.ts";
 import { parseYamlFile } from "./read-yaml.ts";

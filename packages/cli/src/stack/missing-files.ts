@@ -1,7 +1,7 @@
 /** Finds the files that a checkout lacks, which a deployment would take from its services. */
 import fs from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { mapAt, scalarText } from "@skein/common/compose/tree";
+import { mapAt, scalarText } from "@skein/compose/tree";
 import { type BuildContextSource, readBuildContext } from "../build/context.ts";
 import { groupEqualBuilds, readStackBuilds } from "./builds.ts";
 import type { LoadedStack } from "./load.ts";

@@ -1,10 +1,10 @@
 /** Makes the relative paths of a Compose file absolute. */
 
 import { resolve } from "node:path";
-import type { YamlMap, YamlTree } from "@skein/common/compose/tree";
-import { isList, isMap, mapAt, scalarText } from "@skein/common/compose/tree";
 import { isContainerImage } from "@skein/common/image/reference";
 import { getVolumeStorage } from "@skein/common/model/volume-options";
+import type { YamlMap, YamlTree } from "@skein/compose/tree";
+import { isList, isMap, mapAt, scalarText } from "@skein/compose/tree";
 import { isRemoteBuildContext } from "./builds.ts";
 import { listVolumeItems, readComposeMount } from "./project-paths/uses.ts";
 

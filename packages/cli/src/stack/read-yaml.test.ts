@@ -1,4 +1,4 @@
-import { scalarText, type YamlTree } from "@skein/common/compose/tree";
+import { scalarText, type YamlTree } from "@skein/compose/tree";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { stringify } from "yaml";

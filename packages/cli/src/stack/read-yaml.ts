@@ -5,9 +5,10 @@
  *
  * Source: YAML 1.2.2, core schema, so `22:22` and `no` are strings. `<<` merges as in 1.1.
  */
-import { YAML_OVERRIDE_TAG, YAML_RESET_TAG } from "@skein/common/compose/merge";
-import { isList, isMap, type YamlTree } from "@skein/common/compose/tree";
+
 import { fail, ok, type Result } from "@skein/common/result";
+import { YAML_OVERRIDE_TAG, YAML_RESET_TAG } from "@skein/compose/merge";
+import { isList, isMap, type YamlTree } from "@skein/compose/tree";
 import type { CST, Node, Pair, Scalar } from "yaml";
 import { Composer, isAlias, isNode, isScalar, isSeq, Lexer, LineCounter, Parser } from "yaml";
 import { YAML_DEPTH_MAX } from "../limits.ts";

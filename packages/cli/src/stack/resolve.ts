@@ -4,13 +4,13 @@
  * remain in the tree refer to the nodes.
  */
 import { relative } from "node:path";
-import { parseEnvFile, parseRawEnvFile } from "@skein/common/compose/env-file";
-import { ComposeDiagnostics, ComposeField } from "@skein/common/compose/findings";
-import type { ComposeVariables, VariableUse } from "@skein/common/compose/interpolate";
-import { pairsToMap } from "@skein/common/compose/merge-rules";
-import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/common/compose/tree";
-import { isList, isMap, mapAt, scalarText } from "@skein/common/compose/tree";
 import { fail, ok, type Result } from "@skein/common/result";
+import { parseEnvFile, parseRawEnvFile } from "@skein/compose/env-file";
+import { ComposeDiagnostics, ComposeField } from "@skein/compose/findings";
+import type { ComposeVariables, VariableUse } from "@skein/compose/interpolate";
+import { pairsToMap } from "@skein/compose/merge-rules";
+import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/compose/tree";
+import { isList, isMap, mapAt, scalarText } from "@skein/compose/tree";
 import { CONFIG_BYTES_MAX } from "../limits.ts";
 import { type StackInput, toInputs } from "./inputs.ts";
 import { readBoundedFile, readTextFile } from "./read-text.ts";

@@ -1,9 +1,9 @@
 /** Describes where a project comes from, for the record that its revision keeps. */
 import { existsSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
-import type { ProjectOrigin, SourceRecord } from "@skein/common/compose/source-record";
-import { mapAt } from "@skein/common/compose/tree";
 import { omitUndefined } from "@skein/common/omit-undefined";
+import type { ProjectOrigin, SourceRecord } from "@skein/compose/source-record";
+import { mapAt } from "@skein/compose/tree";
 import type { LoadedStack } from "./load.ts";
 import { readGit } from "./project-paths/git.ts";
 import { readTextFile } from "./read-text.ts";

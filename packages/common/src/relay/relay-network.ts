@@ -7,7 +7,7 @@
  *   X2. `refused` is reported only when it proves that a process is gone: the dialler is not behind
  *       a firewall, and the target can be dialled.
  */
-import { hashText } from "../gossip/hash.ts";
+import { hashText } from "../hash.ts";
 import type { NodeId } from "../ids.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type {

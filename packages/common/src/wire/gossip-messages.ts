@@ -48,6 +48,14 @@ export type GossipRecord = Decoded<typeof gossipRecordSchema>;
 export const tableSignatureSchema = v.object({ certificate: text, signature: shortText });
 export type TableSignature = Decoded<typeof tableSignatureSchema>;
 
+export interface SignedTable {
+  /** One of gossip's STORE_NAMESPACES. */
+  readonly owner: NodeId;
+  readonly index: number;
+  readonly rows: ReadonlyMap<string, string>;
+  readonly signed: TableSignature;
+}
+
 /** Everything the owner wrote after `base` and up to `to`; base 0 is the whole namespace. */
 export const gossipDeltaSchema = v.object({
   owner: id<NodeId>(),

@@ -1,8 +1,6 @@
 /** Resolves an image name in a spec to the stored image that it refers to now. */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { formatBundleReference, parseBundleReference } from "@skein/common/bundle/reference";
-import type { StackService } from "@skein/common/compose/service";
-import { isList, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { bundleId } from "@skein/common/ids";
 import { findImage, pinImageName } from "@skein/common/image/catalog";
 import {
@@ -11,6 +9,8 @@ import {
   parseImageReference,
 } from "@skein/common/image/reference";
 import { ok } from "@skein/common/result";
+import type { StackService } from "@skein/compose/service";
+import { isList, isMap, type YamlTree } from "@skein/compose/tree";
 import type { ClusterView } from "../store/view.ts";
 
 export interface ImagePin {

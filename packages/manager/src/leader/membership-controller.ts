@@ -10,9 +10,9 @@ import { HANDSHAKE_STEP_MS } from "@skein/common/limits";
 import type { Result } from "@skein/common/result";
 import { untilTickMs } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
-import type { MemberChange, MemberChangeRejectReason } from "../raft/protocol.ts";
-import { isExpelled } from "../raft/quorum.ts";
-import type { RaftStatus } from "../raft/status.ts";
+import type { MemberChange, MemberChangeRejectReason } from "@skein/raft/protocol";
+import { isExpelled } from "@skein/raft/quorum";
+import type { RaftStatus } from "@skein/raft/status";
 import type {
   ManagerAnnouncement,
   ManagerAnnouncementResponse,

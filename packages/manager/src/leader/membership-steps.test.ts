@@ -1,6 +1,6 @@
 import { nodeId, raftId } from "@skein/common/ids";
+import type { RaftConfiguration } from "@skein/raft/protocol";
 import { expect } from "chai";
-import type { RaftConfiguration } from "../raft/protocol.ts";
 import { createCluster, joinNode } from "../store/testing.ts";
 import { type MembershipState, planMembershipSteps } from "./membership-steps.ts";
 

@@ -16,8 +16,8 @@
 import { compareIds, type RaftId, raftId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { Node } from "@skein/common/model/node";
-import type { MemberChange, RaftConfiguration } from "../raft/protocol.ts";
-import { listMembers } from "../raft/quorum.ts";
+import type { MemberChange, RaftConfiguration } from "@skein/raft/protocol";
+import { listMembers } from "@skein/raft/quorum";
 import type { CommandOf } from "../store/command.ts";
 import type { ClusterView } from "../store/view.ts";
 

@@ -1,8 +1,9 @@
 /** Signs, shortens and compresses a route or member table once, however many workers get it. */
-import type { StoreTableMessage } from "@skein/common/gossip/table-entries";
+
 import { encode } from "@skein/common/wire/codec";
 import type { MessageToWorker, RoutesPatch } from "@skein/common/wire/dispatch-messages";
 import { RouteHistory } from "@skein/common/wire/route-history";
+import type { StoreTableMessage } from "@skein/gossip/table-entries";
 
 /** A shorter table message is not compressed: sending it costs about the same at any size. */
 const DEFLATE_BYTES_MIN = 4096;

@@ -8,7 +8,7 @@
 import { must } from "@skein/common/assert";
 import type { LogIndex, Term } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
-import type { RaftEntry } from "../raft/protocol.ts";
+import type { RaftEntry } from "@skein/raft/protocol";
 import type { CachedResponse } from "../store/response-cache.ts";
 import { type SnapshotRows, snapshotSlices } from "../store/snapshot.ts";
 import type { RowChange } from "../store/view.ts";

@@ -1,5 +1,5 @@
+import type { RaftInput } from "@skein/raft/protocol";
 import { expect } from "chai";
-import type { RaftInput } from "../raft/protocol.ts";
 import { flattenRaftInput, packRaftInput, restoreRaftInput } from "./raft-inputs.ts";
 
 const data = Buffer.from(`${"header".repeat(6)}password`);

@@ -5,9 +5,9 @@
 import type { Wake } from "@skein/common/host/machine";
 import type { LogIndex, RaftId, Term } from "@skein/common/ids";
 import type { FlatInputSink } from "@skein/common/recording/step-list";
-import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
-import { toLogIndex } from "../raft/log.ts";
-import type { RaftEntry, RaftInput, RaftMessageOf } from "../raft/protocol.ts";
+import { RAFT_ENTRY_BYTES_MAX } from "@skein/raft/limits";
+import { toLogIndex } from "@skein/raft/log";
+import type { RaftEntry, RaftInput, RaftMessageOf } from "@skein/raft/protocol";
 
 /** A command starts with its version and two times. No user's data comes this early. */
 const MARKED_BYTES = 36;

@@ -4,11 +4,11 @@ import type { Random } from "@skein/common/io/random";
 import type { SavedObjectGraph } from "@skein/common/recording/object-graph";
 import { restoreObjectGraph, saveObjectGraph } from "@skein/common/recording/object-graph";
 import type { RecordableStateMachine, Recorder } from "@skein/common/recording/recorder";
-import { RaftLog, type RaftLogWrites } from "../raft/log.ts";
-import type { RaftEffect, RaftInput } from "../raft/protocol.ts";
-import type { CreateRaftOptions, Raft, RaftMachineParts } from "../raft/raft.ts";
-import { createRaftParts, RaftMachine } from "../raft/raft.ts";
-import { createTimeoutSlack } from "../raft/slack.ts";
+import { RaftLog, type RaftLogWrites } from "@skein/raft/log";
+import type { RaftEffect, RaftInput } from "@skein/raft/protocol";
+import type { CreateRaftOptions, Raft, RaftMachineParts } from "@skein/raft/raft";
+import { createRaftParts, RaftMachine } from "@skein/raft/raft";
+import { createTimeoutSlack } from "@skein/raft/slack";
 import {
   flattenRaftInput,
   type PackedRaftEntries,

@@ -11,7 +11,7 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { StoreHistory } from "@skein/common/recording/incident";
 import type { Redactor } from "@skein/common/recording/redact";
 import { encode } from "@skein/common/wire/codec";
-import type { RaftEntry } from "../raft/protocol.ts";
+import type { RaftEntry } from "@skein/raft/protocol";
 import { decodeEnvelope, decodeEnvelopeHeader, encodeEnvelope } from "../store/envelope.ts";
 import { concatBytes, mapSnapshotSlice, type SnapshotPart } from "../store/snapshot.ts";
 import type { Store } from "../store/store.ts";

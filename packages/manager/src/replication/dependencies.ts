@@ -10,12 +10,12 @@ import type { RepositoryAccess, VolumeJobOf } from "@skein/common/model/volume-j
 import type { Recorder } from "@skein/common/recording/recorder";
 import type { Result } from "@skein/common/result";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
-import type { RecoveredRaftState } from "../raft/protocol.ts";
-import type { CreateRaftOptions, Raft } from "../raft/raft.ts";
-import type { RaftStatus } from "../raft/status.ts";
+import type { RecoveredRaftState } from "@skein/raft/protocol";
+import type { CreateRaftOptions, Raft } from "@skein/raft/raft";
+import type { RaftStatus } from "@skein/raft/status";
+import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import type { StoreRecorder } from "../recording/store-recorder.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
-import type { RaftStorage } from "../wal/raft-storage.ts";
 
 export type OffsiteJob = VolumeJobOf<"backup" | "restore">;
 

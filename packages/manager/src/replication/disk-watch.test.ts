@@ -2,8 +2,8 @@ import type { Clock } from "@skein/common/io/clock";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import { instant, wallTime } from "@skein/common/time";
+import type { WalSpaceLevel } from "@skein/raft/wal/raft-storage";
 import { expect } from "chai";
-import type { WalSpaceLevel } from "../wal/raft-storage.ts";
 import {
   DISK_POLL_MS,
   DISK_STUCK_MS,

@@ -7,9 +7,10 @@ import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Instant } from "@skein/common/time";
-import { PEER_REACHABLE_MS, RAFT_TIMER_LATE_MS } from "../limits.ts";
-import type { RaftStatus } from "../raft/status.ts";
-import type { RaftStorage, WalSpaceLevel } from "../wal/raft-storage.ts";
+import { RAFT_TIMER_LATE_MS } from "@skein/raft/limits";
+import type { RaftStatus } from "@skein/raft/status";
+import type { RaftStorage, WalSpaceLevel } from "@skein/raft/wal/raft-storage";
+import { PEER_REACHABLE_MS } from "../limits.ts";
 import type { ReserveUse } from "./reserve.ts";
 import type { WriteLatency } from "./write-latency.ts";
 

@@ -1,7 +1,7 @@
 import { logIndex, serviceId, taskId } from "@skein/common/ids";
 import type { TaskSpec } from "@skein/common/model/service";
+import { RAFT_ENTRY_BYTES_MAX } from "@skein/raft/limits";
 import { expect } from "chai";
-import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
 import type { Command } from "../store/command.ts";
 import { COMMAND_VERSION, stripNewerFields } from "../store/command-version.ts";
 import { createStore } from "../store/store.ts";

@@ -7,7 +7,7 @@ import type { RequestId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
 import { listLabelFeatures } from "@skein/common/model/labels/read";
 import { fail, ok, type Result } from "@skein/common/result";
-import { RAFT_ENTRY_BYTES_MAX } from "../limits.ts";
+import { RAFT_ENTRY_BYTES_MAX } from "@skein/raft/limits";
 import type { Command } from "../store/command.ts";
 import {
   COMMAND_VERSION,

@@ -1,6 +1,6 @@
 /** Detects a log that is older than what its member has acknowledged, as after a disk's restore. */
-import type { RaftMessageOf } from "../raft/protocol.ts";
-import type { RaftStatus } from "../raft/status.ts";
+import type { RaftMessageOf } from "@skein/raft/protocol";
+import type { RaftStatus } from "@skein/raft/status";
 
 /**
  * A heartbeat's commit index never exceeds what its receiver has acknowledged (raft/heartbeat.ts).

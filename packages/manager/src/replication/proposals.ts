@@ -10,7 +10,7 @@ import { assert } from "@skein/common/assert";
 import type { LogIndex, RequestId, Term } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import { fail, ok, type Result } from "@skein/common/result";
-import type { RaftRejectReason } from "../raft/protocol.ts";
+import type { RaftRejectReason } from "@skein/raft/protocol";
 import type { CommandError, CommandResult } from "../store/command.ts";
 import type { ReplicationError } from "./errors.ts";
 import type { RaftRequestIdSource } from "./tokens.ts";

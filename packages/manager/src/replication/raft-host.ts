@@ -1,7 +1,7 @@
 /** Tells the driver which Raft effects to persist, to perform now, or to hold until durable. */
 import type { EffectHost, EffectTiming } from "@skein/common/host/driver";
-import type { RaftEffect, RaftInput } from "../raft/protocol.ts";
-import type { PersistEffect, RaftStorage } from "../wal/raft-storage.ts";
+import type { RaftEffect, RaftInput } from "@skein/raft/protocol";
+import type { PersistEffect, RaftStorage } from "@skein/raft/wal/raft-storage";
 import type { DiskHealthMonitor } from "./disk-watch.ts";
 
 export interface RaftHostOptions {

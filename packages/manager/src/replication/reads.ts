@@ -6,7 +6,7 @@
 import type { LogIndex } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import { fail, ok, type Result } from "@skein/common/result";
-import type { RaftRejectReason } from "../raft/protocol.ts";
+import type { RaftRejectReason } from "@skein/raft/protocol";
 import type { ReplicationError } from "./errors.ts";
 import type { RaftRequestIdSource } from "./tokens.ts";
 import type { WriteLatency } from "./write-latency.ts";

@@ -1,7 +1,7 @@
 /** How a manager that is not the leader redirects clients to the leader. */
 import type { Link, LinkAcceptor } from "@skein/common/io/network";
 import { encode } from "@skein/common/wire/codec";
-import { listVoters } from "../raft/quorum.ts";
+import { listVoters } from "@skein/raft/quorum";
 import type { ManagerStatus } from "./dependencies.ts";
 
 /** Restricts a path to managers. Workers are rejected. */

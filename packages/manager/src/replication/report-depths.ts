@@ -1,7 +1,7 @@
 /** Reports a manager's queue lengths and their limits as metrics. */
 import type { Metrics } from "@skein/common/io/metrics";
+import type { RaftStatus } from "@skein/raft/status";
 import { PROPOSALS_WAITING_MAX } from "../limits.ts";
-import type { RaftStatus } from "../raft/status.ts";
 
 export interface QueueDepths {
   readonly raft: RaftStatus;

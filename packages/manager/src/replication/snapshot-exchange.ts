@@ -1,7 +1,7 @@
 /** Connects the transfer of snapshots with the disk, Raft and the store, in both directions. */
 import type { StateMachineDriver } from "@skein/common/host/driver";
 import type { RaftId, Term } from "@skein/common/ids";
-import type { RaftEffect, RaftInput, SnapshotMeta } from "../raft/protocol.ts";
+import type { RaftEffect, RaftInput, SnapshotMeta } from "@skein/raft/protocol";
 import type { ManagerDeps } from "./dependencies.ts";
 import { type ReceivedSnapshot, SnapshotTransfers } from "./snapshot-transfer.ts";
 import type { StoreStateMachine } from "./state-machine.ts";

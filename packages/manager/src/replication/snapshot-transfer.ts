@@ -14,9 +14,13 @@ import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
 import { bytes, count, type Decoded, flag, termNumber } from "@skein/common/schema";
 import { decode, encode } from "@skein/common/wire/codec";
 import { crc32 } from "@skein/common/wire/crc32";
+import { SNAPSHOT_BYTES_MAX } from "@skein/raft/limits";
+import {
+  type RaftConfiguration,
+  type SnapshotMeta,
+  snapshotMetaSchema,
+} from "@skein/raft/protocol";
 import * as v from "valibot";
-import { SNAPSHOT_BYTES_MAX } from "../limits.ts";
-import { type RaftConfiguration, type SnapshotMeta, snapshotMetaSchema } from "../raft/protocol.ts";
 import { PartialSnapshot, type SnapshotPrefix } from "./partial-snapshot.ts";
 
 /** Size of one message of a snapshot transfer. */

@@ -4,7 +4,7 @@ import type { ClusterTrust } from "@skein/common/model/trust";
 import type { RootCa } from "@skein/common/system/tls/certificates";
 import type { NodeIdentity } from "@skein/common/system/tls/identity";
 import { isValidAt } from "@skein/common/trust/expiry";
-import type { RecoveredRaftState } from "../raft/protocol.ts";
+import type { RecoveredRaftState } from "@skein/raft/protocol";
 import { decodeEnvelope } from "../store/envelope.ts";
 import type { Keyring } from "./keyring.ts";
 

@@ -11,8 +11,8 @@
  */
 import { type NodeId, raftId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
-import type { RaftConfiguration } from "../raft/protocol.ts";
-import { isExpelled } from "../raft/quorum.ts";
+import type { RaftConfiguration } from "@skein/raft/protocol";
+import { isExpelled } from "@skein/raft/quorum";
 import type { ClusterView } from "../store/view.ts";
 
 export interface MemberKnowledge {

@@ -1,10 +1,10 @@
 /** Signs the route and member tables sent to workers, which pass them on by gossip. */
 import { createPrivateKey, type KeyObject } from "node:crypto";
-import { encodeTableEntries, type StoreTableMessage } from "@skein/common/gossip/table-entries";
 import { hashTableRow, signTable } from "@skein/common/system/crypto/table-signature";
 import type { IdentityPems } from "@skein/common/system/tls/identity";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type MessageToWorker, toWorkerSchema } from "@skein/common/wire/dispatch-messages";
+import { encodeTableEntries, type StoreTableMessage } from "@skein/gossip/table-entries";
 
 interface HashedRow {
   readonly key: string;

@@ -2,10 +2,11 @@
  * Reports to the leader which nodes this node's gossip declared dead. A report is sent at once,
  * and again to any leader found soon after. Then it is dropped: the leader detects failures too.
  */
-import type { FailureEvidence } from "@skein/common/gossip/protocol";
+
 import type { NodeId } from "@skein/common/ids";
 import type { Instant } from "@skein/common/time";
 import type { MessageFromWorker } from "@skein/common/wire/dispatch-messages";
+import type { FailureEvidence } from "@skein/gossip/protocol";
 import type { AgentContext } from "./protocol.ts";
 
 /** How long a node keeps its report that a peer is dead, while no leader is reachable. */

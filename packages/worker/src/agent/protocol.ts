@@ -2,7 +2,6 @@
  * Inputs and effects of the agent. The agent numbers its links and ignores inputs from old ones.
  */
 
-import type { FailureEvidence } from "@skein/common/gossip/protocol";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { LogLevel } from "@skein/common/io/log";
 import type { LinkCloseInfo } from "@skein/common/io/network";
@@ -16,6 +15,7 @@ import type {
   MessageFromWorker,
   MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
+import type { FailureEvidence } from "@skein/gossip/protocol";
 import type { MessageFromDataPlane, MessageToDataPlane } from "../dataplane/protocol.ts";
 import type { AdoptedTask, EngineEvent, HealthCheckSpec, RunSpec } from "../engine/engine.ts";
 import type { TaskDefaults } from "./task-defaults.ts";

@@ -1,6 +1,7 @@
 /** Each node gossips its machine's boot ID, so that its peers notice a reboot. */
-import type { Gossip } from "@skein/common/gossip/gossip";
+
 import type { NodeId } from "@skein/common/ids";
+import type { Gossip } from "@skein/gossip/gossip";
 
 export const GOSSIP_BOOT_KEY = "boot";
 

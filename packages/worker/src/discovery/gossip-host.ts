@@ -9,22 +9,6 @@ import type {
   GossipTrafficStats,
 } from "@skein/common/api/gossip-response";
 import { unreachable } from "@skein/common/assert";
-import type { Gossip } from "@skein/common/gossip/gossip";
-import { createRecordedGossip } from "@skein/common/gossip/gossip-recording";
-import { decodeMemberInfo } from "@skein/common/gossip/member-info";
-import type { GossipMemberEntry } from "@skein/common/gossip/members";
-import {
-  type FailureEvidence,
-  type GossipEffect,
-  type GossipInput,
-  MEMBERS_NAMESPACE,
-  type MemberInfo,
-  ROUTES_NAMESPACE,
-  type SignedTable,
-  STORE_NAMESPACES,
-} from "@skein/common/gossip/protocol";
-import type { GossipState } from "@skein/common/gossip/state";
-import { encodeTableEntries, type StoreTableMessage } from "@skein/common/gossip/table-entries";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import { type NodeId, nodeId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
@@ -37,6 +21,22 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Recorder } from "@skein/common/recording/recorder";
 import { parseNodeHost } from "@skein/common/relay/node-address";
 import type { Instant } from "@skein/common/time";
+import type { SignedTable } from "@skein/common/wire/gossip-messages";
+import type { Gossip } from "@skein/gossip/gossip";
+import { createRecordedGossip } from "@skein/gossip/gossip-recording";
+import { decodeMemberInfo } from "@skein/gossip/member-info";
+import type { GossipMemberEntry } from "@skein/gossip/members";
+import {
+  type FailureEvidence,
+  type GossipEffect,
+  type GossipInput,
+  MEMBERS_NAMESPACE,
+  type MemberInfo,
+  ROUTES_NAMESPACE,
+  STORE_NAMESPACES,
+} from "@skein/gossip/protocol";
+import type { GossipState } from "@skein/gossip/state";
+import { encodeTableEntries, type StoreTableMessage } from "@skein/gossip/table-entries";
 import type {
   FramedReport,
   MessageFromDataPlane,

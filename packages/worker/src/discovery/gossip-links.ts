@@ -1,11 +1,12 @@
 /** The gossip member's network links, by number, with traffic counters. */
-import type { GossipInput } from "@skein/common/gossip/protocol";
+
 import type { NodeId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkReceiver, Network } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type GossipMessage, gossipMessageSchema } from "@skein/common/wire/gossip-messages";
+import type { GossipInput } from "@skein/gossip/protocol";
 
 /**
  * Above this many queued bytes a gossip link skips data updates. A later comparison of state

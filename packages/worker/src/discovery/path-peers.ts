@@ -1,9 +1,10 @@
 /** In the key `paths`, a started node gossips how others can check their paths to it. */
-import type { Gossip } from "@skein/common/gossip/gossip";
+
 import type { NodeId } from "@skein/common/ids";
 import { parseAddress } from "@skein/common/ipv4";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { count, type Decoded, decodeJson } from "@skein/common/schema";
+import type { Gossip } from "@skein/gossip/gossip";
 import * as v from "valibot";
 
 export const PATHS_KEY = "paths";

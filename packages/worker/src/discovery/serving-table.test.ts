@@ -1,10 +1,10 @@
-import { createGossip } from "@skein/common/gossip/gossip";
-import { encodeMemberEntry } from "@skein/common/gossip/member-info";
-import { MEMBERS_NAMESPACE, ROUTES_NAMESPACE } from "@skein/common/gossip/protocol";
-import { encodeRouteEntry } from "@skein/common/gossip/table-entries";
 import { networkId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { instant } from "@skein/common/time";
+import { createGossip } from "@skein/gossip/gossip";
+import { encodeMemberEntry } from "@skein/gossip/member-info";
+import { MEMBERS_NAMESPACE, ROUTES_NAMESPACE } from "@skein/gossip/protocol";
+import { encodeRouteEntry } from "@skein/gossip/table-entries";
 import { expect } from "chai";
 import type { ServedTable } from "../dataplane/protocol.ts";
 import { decodeTaskEndpoint, EndpointPublisher } from "./endpoints.ts";

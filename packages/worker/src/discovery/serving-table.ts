@@ -19,14 +19,15 @@
  *   V7. A task is `framed` only if its node says so, and if the IPv4 addresses of that node and of
  *       this one identify them. A frame names its two hosts by address.
  */
-import type { Gossip } from "@skein/common/gossip/gossip";
-import { ROUTES_NAMESPACE } from "@skein/common/gossip/protocol";
+
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
 import type { BackendSuspicion, RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { getSuspicionRank, serviceRouteSchema } from "@skein/common/model/routes";
 import { joinRoutes } from "@skein/common/model/split-route";
 import { isIpv4Address, parseNodeHost } from "@skein/common/relay/node-address";
 import { decodeJson } from "@skein/common/schema";
+import type { Gossip } from "@skein/gossip/gossip";
+import { ROUTES_NAMESPACE } from "@skein/gossip/protocol";
 import type { DataPlanePeer, ServedTable } from "../dataplane/protocol.ts";
 import { decodeTaskEndpoint, isTaskFramed } from "./endpoints.ts";
 

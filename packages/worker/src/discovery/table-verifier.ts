@@ -9,14 +9,10 @@
  *   U3. U1 is suspended only when this node's own leader sends an unsigned table, as older releases
  *       do. No peer can suspend it.
  */
-import type { GossipNamespaces } from "@skein/common/gossip/namespaces";
-import {
-  type GossipInput,
-  type SignedTable,
-  STORE_NAMESPACES,
-} from "@skein/common/gossip/protocol";
+
 import type { NodeId } from "@skein/common/ids";
 import { GOSSIP_STORE_CHARACTERS_MAX } from "@skein/common/limits";
+import type { SignedTable } from "@skein/common/wire/gossip-messages";
 import {
   type GossipDelta,
   type GossipMessage,
@@ -24,6 +20,8 @@ import {
   sizeOfDelta,
   type TableSignature,
 } from "@skein/common/wire/gossip-messages";
+import type { GossipNamespaces } from "@skein/gossip/namespaces";
+import { type GossipInput, STORE_NAMESPACES } from "@skein/gossip/protocol";
 
 export interface SignedTableVerifierDeps {
   readonly spaces: Pick<GossipNamespaces, "version" | "values">;

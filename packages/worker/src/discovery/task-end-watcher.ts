@@ -1,9 +1,10 @@
 /** Gossips the tasks of the node's plane, and tells it which tasks of any node have ended. */
-import type { Gossip } from "@skein/common/gossip/gossip";
-import { STORE_NAMESPACES } from "@skein/common/gossip/protocol";
+
 import type { NodeId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import type { Gossip } from "@skein/gossip/gossip";
+import { STORE_NAMESPACES } from "@skein/gossip/protocol";
 import type { EndedFlows, TaskRun } from "../dataplane/protocol.ts";
 import type { EndpointWrite } from "./endpoints.ts";
 import { decodeTaskRuns, NamespacePublisher } from "./namespace-keys.ts";

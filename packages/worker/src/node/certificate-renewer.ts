@@ -6,7 +6,6 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import type { SignedTable } from "@skein/common/gossip/protocol";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
@@ -23,6 +22,7 @@ import { describeNodeTls } from "@skein/common/system/tls/node-tls";
 import { type Instant, later } from "@skein/common/time";
 import type { IssuedCertificate } from "@skein/common/wire/ca-messages";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
+import type { SignedTable } from "@skein/common/wire/gossip-messages";
 
 /** First pause after a failed certificate renewal. It doubles with each failure. */
 export const RENEW_RETRY_MS_MIN = 1000;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { MemberInfo } from "@skein/common/gossip/protocol";
+import type { MemberInfo } from "@skein/gossip/protocol";
 import { expect } from "chai";
 import { PeerAccess } from "./peer-access.ts";
 

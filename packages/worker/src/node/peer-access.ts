@@ -9,12 +9,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
-import type { MemberInfo } from "@skein/common/gossip/protocol";
 import type { Log } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
 import { decodeWith, strings } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
+import type { MemberInfo } from "@skein/gossip/protocol";
 import * as v from "valibot";
 import type { MessageToDataPlaneHost } from "../dataplane/protocol.ts";
 

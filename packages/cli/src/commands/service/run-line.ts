@@ -1,5 +1,5 @@
 /** Finds common mistakes in the command line of `skein run`, and writes the corrected line. */
-import { splitShellWords } from "@skein/common/compose/shell-words";
+import { splitShellWords } from "@skein/compose/shell-words";
 import { shellQuote } from "../../output/text.ts";
 
 export interface RunLine {

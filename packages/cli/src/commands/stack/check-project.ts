@@ -1,7 +1,8 @@
 /** Compares a project with the stack that it would replace, before anything is built or sent. */
-import { readSourceRecord, type SourceRecord } from "@skein/common/compose/source-record";
-import type { YamlTree } from "@skein/common/compose/tree";
+
 import { validateStackName } from "@skein/common/model/stack";
+import { readSourceRecord, type SourceRecord } from "@skein/compose/source-record";
+import type { YamlTree } from "@skein/compose/tree";
 import { shellQuote } from "../../output/text.ts";
 import type { LoadedStack } from "../../stack/load.ts";
 import { findFormerFiles } from "../../stack/source.ts";

@@ -1,8 +1,8 @@
 /** `skein stack deploy`: builds the images, sends the stack, and waits for the result. */
 import type { DeployedStack } from "@skein/common/api/skein-responses";
-import { SOURCE_RECORD_KEY, type SourceRecord } from "@skein/common/compose/source-record";
-import { mapAt } from "@skein/common/compose/tree";
 import { formatImageTag, parseImageReference } from "@skein/common/image/reference";
+import { SOURCE_RECORD_KEY, type SourceRecord } from "@skein/compose/source-record";
+import { mapAt } from "@skein/compose/tree";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";

@@ -1,5 +1,5 @@
 /** What `skein stack diff` says about the paths beside the Compose file. */
-import type { PathRecord } from "@skein/common/compose/path-record";
+import type { PathRecord } from "@skein/compose/path-record";
 import type { LoadedStack } from "../../stack/load.ts";
 import { planPathContents } from "../../stack/project-paths/contents.ts";
 import { describeStoredPath } from "../../stack/project-paths/plan.ts";

@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename } from "node:path";
-import { mapAt } from "@skein/common/compose/tree";
+import { mapAt } from "@skein/compose/tree";
 import { stringify } from "yaml";
 import type { ImportResult } from "../../import/imported.ts";
 import { importPm2 } from "../../import/pm2.ts";

@@ -1,6 +1,6 @@
 /** Decides how long a command waits for the cluster to record its deployment's outcome. */
 import type { StackResponse } from "@skein/common/api/skein-responses";
-import { mapAt, type YamlTree } from "@skein/common/compose/tree";
+import { mapAt, type YamlTree } from "@skein/compose/tree";
 
 type Revision = StackResponse["Revisions"][number];
 

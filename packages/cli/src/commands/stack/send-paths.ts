@@ -12,11 +12,11 @@ import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-che
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
-import { type PathRecord, readPathRecord } from "@skein/common/compose/path-record";
-import type { ComposeDiagnostic, YamlTree } from "@skein/common/compose/tree";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
+import { type PathRecord, readPathRecord } from "@skein/compose/path-record";
+import type { ComposeDiagnostic, YamlTree } from "@skein/compose/tree";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";

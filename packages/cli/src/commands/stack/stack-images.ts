@@ -1,6 +1,7 @@
 /** Resolves the tags of a stack's services, as `--resolve-image` and `skein.keep-image` ask. */
-import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
+
 import { isPinnedTag } from "@skein/common/image/reference";
+import { isMap, mapAt, type YamlTree } from "@skein/compose/tree";
 import type { ApiClient } from "../../api/client.ts";
 import { keepsImage } from "../../stack/builds.ts";
 import { pullClusterImage } from "../image/image.ts";

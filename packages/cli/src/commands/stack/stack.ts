@@ -1,9 +1,9 @@
 /** `skein stack …` deploys, updates and rolls back the contents of a Compose file as a unit. */
 
 import type { StackResponse } from "@skein/common/api/skein-responses";
-import { escapeDollars } from "@skein/common/compose/interpolate";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
+import { escapeDollars } from "@skein/compose/interpolate";
 import { Option } from "commander";
 import { stringify } from "yaml";
 import { formatAge } from "../../output/age.ts";

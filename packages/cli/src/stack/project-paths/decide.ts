@@ -10,8 +10,8 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { NodePaths } from "@skein/common/api/path-check";
-import { type PathKind, type PathRecord, type StoredPath } from "@skein/common/compose/path-record";
 import { fail, ok, type Result } from "@skein/common/result";
+import { type PathKind, type PathRecord, type StoredPath } from "@skein/compose/path-record";
 import { guessPathKind } from "./guess.ts";
 import type { PathScanner } from "./scan.ts";
 import {

@@ -4,7 +4,7 @@
  * reverse would lose writes.
  */
 import { posix } from "node:path";
-import type { PathKind } from "@skein/common/compose/path-record";
+import type { PathKind } from "@skein/compose/path-record";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import type { PathEntry, PathScan } from "./entries.ts";
 import { PATH_BUNDLE_BYTES_MAX } from "./limits.ts";

@@ -8,8 +8,8 @@
  *   P8. A plan that would leave an edit out of a volume is refused, unless a label accepts that.
  */
 import { posix } from "node:path";
-import type { PathKind, PathRecord, StoredPath } from "@skein/common/compose/path-record";
 import { fail, ok, type Result } from "@skein/common/result";
+import type { PathKind, PathRecord, StoredPath } from "@skein/compose/path-record";
 import { plural } from "../../output/text.ts";
 import {
   digestEntries,

@@ -1,9 +1,9 @@
 /** Replaces the relative bind mounts of a Compose tree with what their paths became. */
 import { posix } from "node:path";
-import { isDeployAbsent } from "@skein/common/compose/deploy";
-import { PATH_RECORD_KEY, type PathRecord } from "@skein/common/compose/path-record";
-import { isList, isMap, mapAt, type YamlMap, type YamlTree } from "@skein/common/compose/tree";
 import { formatBindLabel } from "@skein/common/model/bind-label";
+import { isDeployAbsent } from "@skein/compose/deploy";
+import { PATH_RECORD_KEY, type PathRecord } from "@skein/compose/path-record";
+import { isList, isMap, mapAt, type YamlMap, type YamlTree } from "@skein/compose/tree";
 import { isExecutableFile, isSecretEntry, type PlannedPath } from "./contents.ts";
 import { type DecidedPath, derivePathName, listHolders, type PathFacts } from "./decide.ts";
 import type { PathEntry } from "./entries.ts";

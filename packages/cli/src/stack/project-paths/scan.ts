@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
-import { isMap, mapAt, type YamlTree } from "@skein/common/compose/tree";
 import {
   BUNDLE_IGNORE_FILE,
   readBundleIgnoreFile,
 } from "@skein/common/system/bundle/list-directory";
 import { decodeFileName, encodeFileName, readLinkTarget } from "@skein/common/system/fs/file-names";
+import { isMap, mapAt, type YamlTree } from "@skein/compose/tree";
 import type { PathEntry, PathScan } from "./entries.ts";
 import { listTrackedFiles } from "./git.ts";
 import { isKeyFile } from "./guess.ts";

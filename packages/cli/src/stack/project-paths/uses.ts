@@ -1,7 +1,9 @@
 /** Finds the bind mounts of a Compose file whose sources were written as relative paths. */
 import { posix } from "node:path";
-import { pairsToMap } from "@skein/common/compose/merge-rules";
-import { PATH_KINDS, type PathKind } from "@skein/common/compose/path-record";
+import { isContainerImage } from "@skein/common/image/reference";
+import { fail, ok, type Result } from "@skein/common/result";
+import { pairsToMap } from "@skein/compose/merge-rules";
+import { PATH_KINDS, type PathKind } from "@skein/compose/path-record";
 import {
   type ComposeDiagnostic,
   isList,
@@ -10,9 +12,7 @@ import {
   parseYamlBoolean,
   scalarText,
   type YamlTree,
-} from "@skein/common/compose/tree";
-import { isContainerImage } from "@skein/common/image/reference";
-import { fail, ok, type Result } from "@skein/common/result";
+} from "@skein/compose/tree";
 
 /** An item of a service's `volumes`. */
 export interface ComposeMount {

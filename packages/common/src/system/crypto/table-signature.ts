@@ -3,7 +3,7 @@
  * a node that forwards the table can neither change nor omit a row.
  */
 import { createHash, type KeyLike, sign, verify, X509Certificate } from "node:crypto";
-import type { SignedTable } from "../../gossip/protocol.ts";
+import type { SignedTable } from "../../wire/gossip-messages.ts";
 import { type NodeIdentity, readCertificateNode, splitPemCertificates } from "../tls/identity.ts";
 
 export interface HashedTable {

@@ -1,7 +1,7 @@
 import { logIndex, raftId, serviceId, taskId, term } from "@skein/common/ids";
 import { encode } from "@skein/common/wire/codec";
+import type { RaftEntry, RaftMessage } from "@skein/raft/protocol";
 import { expect } from "chai";
-import type { RaftEntry, RaftMessage } from "../../raft/protocol.ts";
 import { scene } from "../scene.testing.ts";
 import { buildAllLiveRows, ChangedRowTracker } from "./cluster-rows.ts";
 import { LIVE_ENTRIES_MAX } from "./limits.ts";

@@ -6,9 +6,9 @@
 import type { LiveStreamLine, RaftEntryRange } from "@skein/common/api/live";
 import { text } from "@skein/common/schema";
 import { decode } from "@skein/common/wire/codec";
+import type { RaftEntry } from "@skein/raft/protocol";
+import type { RaftLogView } from "@skein/raft/status";
 import * as v from "valibot";
-import type { RaftEntry } from "../../raft/protocol.ts";
-import type { RaftLogView } from "../../raft/status.ts";
 import { LIVE_ENTRIES_MAX } from "./limits.ts";
 
 /** Most log entries per live update whose command is named. Decoding each takes microseconds. */

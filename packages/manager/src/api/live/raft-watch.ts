@@ -4,9 +4,9 @@
  */
 import type { LiveRaftEvent, LiveRaftStatus } from "@skein/common/api/live";
 import type { Recorder } from "@skein/common/recording/recorder";
-import type { RaftConfiguration, RaftEffect } from "../../raft/protocol.ts";
-import { type CreateRaftOptions, createRaft, type Raft } from "../../raft/raft.ts";
-import type { RaftStatus } from "../../raft/status.ts";
+import type { RaftConfiguration, RaftEffect } from "@skein/raft/protocol";
+import { type CreateRaftOptions, createRaft, type Raft } from "@skein/raft/raft";
+import type { RaftStatus } from "@skein/raft/status";
 import { createRecordedRaft, isHeartbeatOnlyStep } from "../../recording/raft-recording.ts";
 
 /**

@@ -4,9 +4,9 @@
  */
 import type { SpecChange } from "@skein/common/api/skein-responses";
 import { listChangedItems, nameChange } from "@skein/common/api/spec-changes";
-import { STACK_IMAGE_LABEL } from "@skein/common/compose/engine-spec";
 import { shortDigest } from "@skein/common/image/catalog";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
+import { STACK_IMAGE_LABEL } from "@skein/compose/engine-spec";
 import { isDeepEqual } from "../../store/compare.ts";
 import { diffServiceSpecs } from "../history/service-history.ts";
 

@@ -11,9 +11,6 @@
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
-import { isSameRevisionTree } from "@skein/common/compose/source-record";
-import { type ComposeStack, readComposeStack } from "@skein/common/compose/stack";
-import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/common/compose/tree";
 import { stackId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import {
@@ -24,6 +21,9 @@ import {
 } from "@skein/common/model/stack";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { ok } from "@skein/common/result";
+import { isSameRevisionTree } from "@skein/compose/source-record";
+import { type ComposeStack, readComposeStack } from "@skein/compose/stack";
+import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/compose/tree";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
 import { getStackFileStore } from "./file-store.ts";

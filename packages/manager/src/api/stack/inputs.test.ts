@@ -1,5 +1,5 @@
-import type { YamlMap } from "@skein/common/compose/tree";
 import { fail } from "@skein/common/result";
+import type { YamlMap } from "@skein/compose/tree";
 import { expect } from "chai";
 import fc from "fast-check";
 import type { Command } from "../../store/command.ts";

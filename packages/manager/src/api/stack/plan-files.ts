@@ -5,9 +5,9 @@
  */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import type { StackSecretOrConfig } from "@skein/common/compose/stack";
 import { STACK_LABEL, type StackFileRow } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
+import type { StackSecretOrConfig } from "@skein/compose/stack";
 import { getStackFileStore, type StackFileStore, type StoredStackFile } from "./file-store.ts";
 import {
   belongsToStack,

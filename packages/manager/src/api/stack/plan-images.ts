@@ -1,9 +1,10 @@
 /** Decides whether a deployed service follows its image's tag. */
-import { STACK_IMAGE_LABEL } from "@skein/common/compose/engine-spec";
-import type { StackService } from "@skein/common/compose/service";
+
 import { isPinnedTag, parsePinnedImage } from "@skein/common/image/reference";
 import { isWritableBind } from "@skein/common/model/mount";
 import { isJob } from "@skein/common/model/service-mode";
+import { STACK_IMAGE_LABEL } from "@skein/compose/engine-spec";
+import type { StackService } from "@skein/compose/service";
 import { listReportedMounts } from "../../backups/mount-list.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { keepEqualImage } from "../find-image.ts";

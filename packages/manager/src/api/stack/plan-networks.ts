@@ -1,12 +1,12 @@
 /** Plans a stack's networks: creates the missing ones, and removes those that it no longer uses. */
 
 import { badRequest, type Checked } from "@skein/common/api/api-error";
-import type { StackNetwork } from "@skein/common/compose/networks";
 import type { NetworkId } from "@skein/common/ids";
 import type { OverlayNetwork } from "@skein/common/model/network";
 import type { Service } from "@skein/common/model/service";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { ok } from "@skein/common/result";
+import type { StackNetwork } from "@skein/compose/networks";
 import { buildNetworkCreate, createNetworkResolver } from "../networks.ts";
 import {
   belongsToStack,

@@ -1,7 +1,5 @@
 /** What a deployment tells the leader that supervises it, and what follows an earlier failure. */
 
-import { isComposeJob } from "@skein/common/compose/jobs";
-import type { StackService } from "@skein/common/compose/service";
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import {
@@ -14,6 +12,8 @@ import {
   type Stack,
 } from "@skein/common/model/stack";
 import { omitUndefined } from "@skein/common/omit-undefined";
+import { isComposeJob } from "@skein/compose/jobs";
+import type { StackService } from "@skein/compose/service";
 import { listBackends } from "../../leader/deployments/backends.ts";
 import { findSpecBefore, isEditedByHand, isPublished } from "../../leader/deployments/changes.ts";
 import { keptFailing } from "../../leader/deployments/outages.ts";

@@ -1,7 +1,7 @@
-import { PATH_RECORD_KEY } from "@skein/common/compose/path-record";
-import type { YamlMap } from "@skein/common/compose/tree";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { fail } from "@skein/common/result";
+import { PATH_RECORD_KEY } from "@skein/compose/path-record";
+import type { YamlMap } from "@skein/compose/tree";
 import { expect } from "chai";
 import * as fc from "fast-check";
 import { VolumeCluster } from "../../leader/volumes/cluster.testing.ts";

@@ -9,8 +9,6 @@
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type BundleReference, formatBundleReference } from "@skein/common/bundle/reference";
-import { readPathRecord } from "@skein/common/compose/path-record";
-import type { YamlTree } from "@skein/common/compose/tree";
 import { type NodeId, serviceId, taskId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -19,6 +17,8 @@ import type { Task } from "@skein/common/model/task";
 import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { ok } from "@skein/common/result";
 import { count, decodeWith } from "@skein/common/schema";
+import { readPathRecord } from "@skein/compose/path-record";
+import type { YamlTree } from "@skein/compose/tree";
 import * as v from "valibot";
 import { findUnmetConstraint } from "../../leader/scheduler/constraint.ts";
 import type { NodeCandidate } from "../../leader/scheduler/filter.ts";

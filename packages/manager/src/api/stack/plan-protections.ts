@@ -3,10 +3,6 @@
  * that the service has, and that neither the deployed file nor the new one has.
  */
 
-import { escapeDollars } from "@skein/common/compose/interpolate";
-import { getLoopbackAddress, splitPortAddresses } from "@skein/common/compose/ports";
-import type { StackService } from "@skein/common/compose/service";
-import { readComposeStack } from "@skein/common/compose/stack";
 import { findLabelRow, isLabelOn } from "@skein/common/model/labels/read";
 import type { Labels } from "@skein/common/model/labels/row";
 import { splitLabelList } from "@skein/common/model/labels/values";
@@ -19,6 +15,10 @@ import {
 } from "@skein/common/model/port-address";
 import type { Service } from "@skein/common/model/service";
 import { findStayReason, type StackRevision } from "@skein/common/model/stack";
+import { escapeDollars } from "@skein/compose/interpolate";
+import { getLoopbackAddress, splitPortAddresses } from "@skein/compose/ports";
+import type { StackService } from "@skein/compose/service";
+import { readComposeStack } from "@skein/compose/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import type { StackFilePlan } from "./plan-files.ts";

@@ -3,10 +3,10 @@
  * and the previous secret would still let a removed user in, or serve an expired certificate.
  */
 
-import type { StackService } from "@skein/common/compose/service";
-import type { ComposeStack } from "@skein/common/compose/stack";
 import { findLabelRow } from "@skein/common/model/labels/read";
 import { splitLabelList } from "@skein/common/model/labels/values";
+import type { StackService } from "@skein/compose/service";
+import type { ComposeStack } from "@skein/compose/stack";
 import type { ClusterView } from "../../store/view.ts";
 import type { StackFilePlan } from "./plan-files.ts";
 import { belongsToStack, findStack } from "./types.ts";

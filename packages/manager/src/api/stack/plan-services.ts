@@ -9,15 +9,15 @@ import {
 } from "@skein/common/api/api-error";
 import { nextForceUpdate } from "@skein/common/api/force-update";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
-import { type StackNameResolver, toServiceSpec } from "@skein/common/compose/engine-spec";
-import { isComposeJob } from "@skein/common/compose/jobs";
-import type { StackService } from "@skein/common/compose/service";
 import type { NetworkId } from "@skein/common/ids";
 import { hasFeature } from "@skein/common/model/features";
 import type { Labels } from "@skein/common/model/labels/row";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import { ok } from "@skein/common/result";
+import { type StackNameResolver, toServiceSpec } from "@skein/compose/engine-spec";
+import { isComposeJob } from "@skein/compose/jobs";
+import type { StackService } from "@skein/compose/service";
 import { isDeepEqual } from "../../store/compare.ts";
 import { forceUpdateToEngine } from "../engine/force-update.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";

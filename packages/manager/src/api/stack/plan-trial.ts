@@ -1,9 +1,9 @@
 /** Decides which services of a deployment get a trial, and how long it lasts. */
 
-import { isComposeJob } from "@skein/common/compose/jobs";
-import type { StackService } from "@skein/common/compose/service";
 import { hasFeature } from "@skein/common/model/features";
 import { isLocalNode } from "@skein/common/model/node";
+import { isComposeJob } from "@skein/compose/jobs";
+import type { StackService } from "@skein/compose/service";
 import { TRIAL_MS_DEFAULT } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { StackRequest } from "./types.ts";

@@ -1,5 +1,5 @@
-import type { YamlMap, YamlTree } from "@skein/common/compose/tree";
 import { fail } from "@skein/common/result";
+import type { YamlMap, YamlTree } from "@skein/compose/tree";
 import { expect } from "chai";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { createCluster } from "../../store/testing.ts";

@@ -1,11 +1,11 @@
 /** A test fixture: the stack `s`, on the planner, the store and all controllers. */
 import { nextForceUpdate } from "@skein/common/api/force-update";
 import { must } from "@skein/common/assert";
-import type { YamlTree } from "@skein/common/compose/tree";
 import type { SiteEntry } from "@skein/common/model/site";
 import type { StackRevision, Timestamp } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { fail } from "@skein/common/result";
+import type { YamlTree } from "@skein/compose/tree";
 import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";

@@ -1,12 +1,12 @@
 /** Types shared by the planners of a stack deployment: the request, and each planner's result. */
 
-import type { YamlTree } from "@skein/common/compose/tree";
 import type { SecretId } from "@skein/common/ids";
 import type { Secret } from "@skein/common/model/secret";
 import type { SiteEntry } from "@skein/common/model/site";
 import { STACK_LABEL, type Stack as StackRow, type Timestamp } from "@skein/common/model/stack";
 import type { SealedValue } from "@skein/common/model/trust";
 import type { Result } from "@skein/common/result";
+import type { YamlTree } from "@skein/compose/tree";
 import type { CommandOf } from "../../store/command.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { DefaultUserLookup } from "../engine/service-spec.ts";

@@ -1,5 +1,5 @@
 /** Which versions of a deployment's services answer requests, and since when. */
-import { hashText } from "@skein/common/gossip/hash";
+import { hashText } from "@skein/common/hash";
 import type { Service } from "@skein/common/model/service";
 import { getStepIndex } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";

@@ -3,10 +3,10 @@
  * one down when its deadline passes or a probe proves that its process has ended.
  */
 
-import type { FailureEvidence } from "@skein/common/gossip/protocol";
 import type { NodeId, RaftId, SessionId } from "@skein/common/ids";
 import type { DownCause, Node } from "@skein/common/model/node";
 import { earliest, type Instant, later } from "@skein/common/time";
+import type { FailureEvidence } from "@skein/gossip/protocol";
 import type { ClusterView } from "../../store/view.ts";
 import {
   type DisconnectedNode,

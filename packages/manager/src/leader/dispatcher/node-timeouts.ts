@@ -11,8 +11,8 @@ import {
   QUIET_HEARTBEATS_MAX,
   RECONNECT_SPREAD_MS_MAX,
 } from "@skein/common/wire/dispatch-messages";
+import { computeBaseSlackMs } from "@skein/raft/slack";
 import { SLOW_WRITE_MS_MIN, SLOW_WRITE_WINDOW_MS } from "../../limits.ts";
-import { computeBaseSlackMs } from "../../raft/slack.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** A node is down after this many heartbeat periods of silence, so two may be lost or late. */

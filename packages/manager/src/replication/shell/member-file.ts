@@ -13,8 +13,8 @@ import type { Random } from "@skein/common/io/random";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { decodeWith, id } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
+import type { RaftConfiguration } from "@skein/raft/protocol";
 import * as v from "valibot";
-import type { RaftConfiguration } from "../../raft/protocol.ts";
 
 const memberSchema = v.object({ schema: v.literal(1), raftId: id<RaftId>(), begun: v.boolean() });
 

@@ -16,9 +16,9 @@ import type { Result } from "@skein/common/result";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { syncDirectory } from "@skein/common/system/fs/replace-file";
-import { forceNewCluster } from "../../raft/force-new-cluster.ts";
-import { type OpenedRaftStorage, openRaftStorage } from "../../wal/open-storage.ts";
-import type { StorageError } from "../../wal/storage-error.ts";
+import { forceNewCluster } from "@skein/raft/force-new-cluster";
+import { type OpenedRaftStorage, openRaftStorage } from "@skein/raft/wal/open-storage";
+import type { StorageError } from "@skein/raft/wal/storage-error";
 import { loadRaftMember, type RaftMemberFile, replaceRaftMember } from "./member-file.ts";
 import { loadRestoredSnapshot, removeRestoreFile } from "./restored-state.ts";
 

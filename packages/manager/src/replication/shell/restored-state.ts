@@ -12,7 +12,7 @@ import { term } from "@skein/common/ids";
 import { fail, ok, type Result } from "@skein/common/result";
 import { RESTORE_FILE, type RestorePlan, restorePlanSchema } from "@skein/common/wire/backup";
 import { decodeJsonHeader } from "@skein/common/wire/json-header";
-import type { RaftConfiguration, RecoveredRaftState, SnapshotMeta } from "../../raft/protocol.ts";
+import type { RaftConfiguration, RecoveredRaftState, SnapshotMeta } from "@skein/raft/protocol";
 import { rebaseSnapshot } from "../../store/rebase.ts";
 
 export interface RestoredSnapshot {

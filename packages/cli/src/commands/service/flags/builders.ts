@@ -1,11 +1,11 @@
 /** The kinds of flags that write into a service spec: one text, one number, a list, a map. */
 
-import { parseRawEnvFile } from "@skein/common/compose/env-file";
 import {
   formatPortAddressLabel,
   parsePortAddressLabel,
   readPortNumbers,
 } from "@skein/common/model/port-address";
+import { parseRawEnvFile } from "@skein/compose/env-file";
 import { InvalidArgumentError, Option } from "commander";
 import { listAt, textAt } from "../../../api/json-path.ts";
 import { readTextFile } from "../../../stack/read-text.ts";

@@ -3,12 +3,12 @@
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import { parseBoolParameter } from "@skein/common/api/query";
 import type { DeployedStack } from "@skein/common/api/skein-responses";
-import { isMap, type YamlTree } from "@skein/common/compose/tree";
 import { requestId } from "@skein/common/ids";
 import type { Timestamp } from "@skein/common/model/stack";
 import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
+import { isMap, type YamlTree } from "@skein/compose/tree";
 import { versionToPropose } from "../../../replication/encode-command.ts";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";

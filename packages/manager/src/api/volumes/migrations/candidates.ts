@@ -1,11 +1,11 @@
 /** Finds the migrations that can have changed a volume. */
 
-import type { StackService } from "@skein/common/compose/service";
-import { readComposeStack } from "@skein/common/compose/stack";
-import { resolveVolumeMount } from "@skein/common/compose/volumes";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service } from "@skein/common/model/service";
 import { STACK_LABEL, type Stack, type StackRevision } from "@skein/common/model/stack";
+import type { StackService } from "@skein/compose/service";
+import { readComposeStack } from "@skein/compose/stack";
+import { resolveVolumeMount } from "@skein/compose/volumes";
 import { listDependencies, runsOnce } from "../../../leader/deployments/changes.ts";
 import { listActiveServices, listSlotStates } from "../../../leader/orchestrator/slot-state.ts";
 import type { ClusterView } from "../../../store/view.ts";
