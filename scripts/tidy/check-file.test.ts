@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { checkFile, parseSource } from "./check-file.ts";
 
-const CORE = "packages/manager/src/store/election.ts";
+const CORE = "packages/manager/src/leader/election.ts";
 const SHELL = "packages/manager/src/api/shell/server.ts";
-const TEST = "packages/manager/src/store/election.test.ts";
-const FIXTURE = "packages/manager/src/store/election.testing.ts";
+const TEST = "packages/manager/src/leader/election.test.ts";
+const FIXTURE = "packages/manager/src/leader/election.testing.ts";
 const HEAD = "/** What it is. */\n";
 
 interface Row {
@@ -71,7 +71,7 @@ const rows: readonly Row[] = [
     rules: ["pure-core"],
   },
   { name: "core to shell", text: 'import { a } from "../shell/b.ts";', rules: ["import"] },
-  { name: "shell to core", path: SHELL, text: 'import { a } from "../../store/b.ts";', rules: [] },
+  { name: "shell to core", path: SHELL, text: 'import { a } from "../../leader/b.ts";', rules: [] },
   {
     name: "manager to worker",
     path: SHELL,
