@@ -14,10 +14,10 @@ if (run("git", ["status", "--porcelain"]) !== "") {
   console.error("Cannot make a release: files are not committed: see git status");
   process.exit(1);
 }
-const env = { ...process.env, SKEIN_TEST_STRICT: "1" };
+const env = { ...process.env, SKEIN_TEST_STRICT: "1", SKEIN_TEST_STRICT_RETRIES: "1" };
 if (spawnSync("npm", ["run", "test:long"], { stdio: "inherit", env }).status !== 0) {
   console.error(
-    "Cannot make a release: the long tier failed or skipped tests: see its output above",
+    "Cannot make a release: tests of the long tier failed, were skipped or needed a retry: see above",
   );
   process.exit(1);
 }

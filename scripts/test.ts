@@ -7,6 +7,7 @@
  *
  * A run of the whole long tier continues where an interrupted run of the same commit stopped.
  * With SKEIN_TEST_STRICT=1, a skip that `scripts/test/skips.ts` does not list is a failure.
+ * With SKEIN_TEST_STRICT_RETRIES=1, so is a test that passes only when it is run again.
  */
 import { availableParallelism } from "node:os";
 import { SUITES } from "./suites.ts";
@@ -76,8 +77,13 @@ await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
 });
 const slowdown = await speed.stop();
 if (COUNTS_DAEMONS || sorted.length === 1) saveRunTimes(outcomes, slowdown);
-const isStrict = process.env["SKEIN_TEST_STRICT"] === "1";
-const hasPassed = printReport(outcomes, { isStrict, seconds: readSeconds(), slowdown, commit });
+const hasPassed = printReport(outcomes, {
+  isStrict: process.env["SKEIN_TEST_STRICT"] === "1",
+  failsOnRetry: process.env["SKEIN_TEST_STRICT_RETRIES"] === "1",
+  seconds: readSeconds(),
+  slowdown,
+  commit,
+});
 journal?.finish();
 process.exitCode = hasPassed ? 0 : 1;
 

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [long, seeds, systemd, userland, real-images, real-programs, projects]
+        job: [gate, long, seeds, systemd, userland, real-images, real-programs, projects]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -46,7 +46,7 @@ jobs:
           install docker-compose-linux-x86_64 /usr/local/bin/docker-compose
         shell: bash
       - name: Install micromamba, which fetches Traefik, MkDocs, rclone, Compose and Node.js 22
-        if: matrix.job == 'real-programs' || matrix.job == 'long'
+        if: matrix.job == 'real-programs' || matrix.job == 'gate' || matrix.job == 'long'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -1,4 +1,4 @@
-/** When a skip fails a run, and the rules that keep the quick tier independent of luck and load. */
+/** When a skip or a retry fails a run, and what keeps the quick tier free of luck and load. */
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
@@ -21,13 +21,14 @@ const PASSED: JobOutcome = {
 };
 
 /** Returns the lines about skips and failures, and the last line. */
-function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly string[] {
+function report(changes: Partial<JobOutcome>, isStrict: boolean, failsOnRetry = false): readonly string[] {
   const lines: string[] = [];
   const { log } = console;
   console.log = (line: string) => lines.push(line);
   try {
     const hasPassed = printReport([PASSED, { ...PASSED, passes: [], ...changes }], {
       isStrict,
+      failsOnRetry,
       seconds: 1,
       slowdown: 1,
     });
@@ -35,7 +36,7 @@ function report(changes: Partial<JobOutcome>, isStrict: boolean): readonly strin
   } finally {
     console.log = log;
   }
-  return lines.filter((line) => /^(skipped|failed|\d+ passed)/.test(line));
+  return lines.filter((line) => /^(skipped|failed|passed only|\d+ passed)/.test(line));
 }
 
 describe("a skipped test", () => {
@@ -71,6 +72,31 @@ describe("a skipped test", () => {
       ({ file, title }) => !readFileSync(file, "utf8").includes(title),
     );
     expect(stale).to.deep.equal([]);
+  });
+});
+
+describe("a test that passed only when run again", () => {
+  const passedOnRetry = [
+    { file: "b", fullTitle: "elects", message: "timed out", timedOut: true, isHook: false },
+  ];
+
+  it("is named in the run of a commit, which passes", () => {
+    expect(report({ passedOnRetry }, true)).to.deep.equal([
+      "passed only when run again: a: elects (b): timed out",
+      "1 passed, 0 failed",
+    ]);
+  });
+
+  it("fails a run that is strict about retries", () => {
+    expect(report({ passedOnRetry }, true, true)).to.deep.equal([
+      "failed: passed only when run again: a: elects (b): timed out",
+      "1 passed, 1 failed",
+    ]);
+  });
+
+  it("fails every nightly job and a release", () => {
+    expect(readFileSync(".ci/nightly", "utf8")).to.match(/^export SKEIN_TEST_STRICT_RETRIES=1$/m);
+    expect(readFileSync("scripts/release.ts", "utf8")).to.include('SKEIN_TEST_STRICT_RETRIES: "1"');
   });
 });
 

@@ -10,7 +10,10 @@ import { findSkipReason, listAllowedSkips, listSkips } from "./skips.ts";
 const LISTED_SECONDS_MIN = 1;
 
 export interface ReportOptions {
+  /** A skip that is not listed counts as a failure. */
   readonly isStrict: boolean;
+  /** A test that passed only when run again counts as a failure. */
+  readonly failsOnRetry: boolean;
   /** Wall time, with that of the interrupted runs that this one continued. */
   readonly seconds: number;
   /** How many seconds this machine needs for one second of the reference machine. */
@@ -39,8 +42,11 @@ export function printReport(outcomes: readonly JobOutcome[], options: ReportOpti
   let failed = printSkips(outcomes, options.isStrict);
   for (const { job, failures, passedOnRetry } of outcomes) {
     printTests("failed", job.suite.name, failures);
-    printTests("passed only when run again", job.suite.name, passedOnRetry);
     failed += failures.length;
+
+    const label = "passed only when run again";
+    printTests(options.failsOnRetry ? `failed: ${label}` : label, job.suite.name, passedOnRetry);
+    if (options.failsOnRetry) failed += passedOnRetry.length;
   }
   if (passes.length + failed === 0) {
     console.log("failed: no test ran: none was selected, or all were skipped on this machine");
