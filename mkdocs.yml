@@ -107,7 +107,7 @@ nav:
       - reference/services.md
       - reference/projects.md
       - reference/chaos.md
-      - reference/networking.md
+      - reference/published-ports.md
       - reference/overlay-networks.md
       - reference/volumes.md
       - reference/backups.md

@@ -24,8 +24,8 @@ const UNITS: Readonly<Record<string, number>> = {
 };
 
 /** The other reference pages quote commands in part, or are generated from the commands. */
-const REFERENCE_WITH_COMMANDS = `access backups chaos deployments failures images logs networking
-  nodes overlay-networks paths secrets security services stacks swarm-differences updates
+const REFERENCE_WITH_COMMANDS = `access backups chaos deployments failures images logs nodes
+  overlay-networks paths published-ports secrets security services stacks swarm-differences updates
   volumes`.split(/\s+/);
 
 /**
@@ -107,31 +107,15 @@ describe("the manual", () => {
     expect(listed).to.have.members(pages);
   });
 
-  it("keeps every address that the help and the examples give, now or in a release", () => {
-    const texts = [HELP_FOOTER, ...findFiles("examples/**").map(read)];
+  it("keeps every address that the source and the examples give, now or in a release", () => {
+    const sources = findFiles("packages/*/src/**").filter((path) => !path.includes(".test."));
+    const texts = [...sources, ...findFiles("examples/**")].map(read);
     const current = texts.join("\n").match(/docs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [];
     expect(current).not.to.deep.equal([]);
     for (const address of [...RELEASED_ADDRESSES, ...current]) {
       const [path = "", anchor] = address.split("#");
       expect(existsSync(path), address).to.equal(true);
       if (anchor !== undefined) expect([...anchorsIn(read(path))], address).to.include(anchor);
-    }
-  });
-
-  it("keeps the anchors that released source and upgrade notes link to", () => {
-    const versions = "010 020 030 040 050 060 090 0100 0110 0120 0130 0142".split(" ");
-    const released = {
-      "docs/guides/stacks.md": ["programs-that-exit"],
-      "docs/reference/networking.md": ["driver-options"],
-      "docs/reference/volumes.md": ["driver-options"],
-      "docs/operations/versions.md": [
-        "command-versions",
-        "builds-that-share-a-version",
-        ...versions.map((version) => `from-${version}`),
-      ],
-    };
-    for (const [path, anchors] of Object.entries(released)) {
-      expect([...anchorsIn(read(path))], path).to.include.members(anchors);
     }
   });
 

@@ -23,7 +23,7 @@ The supported top-level keys are
 Configs and secrets come from a \`file\`, an \`environment\` variable or
 \`content\`, or are \`external\`. They support \`name\` and \`labels\`, but no drivers.
 A network may be \`internal\`. It may have \`enable_ipv6\`, except on the loopback plane.
-It takes [\`driver_opts\`](networking.md#driver-options), such as the MTU.
+It takes [\`driver_opts\`](overlay-networks.md#driver-options), such as the MTU.
 Its \`ipam\` may have a \`subnet\`, \`gateway\`, \`ip_range\` and \`aux_addresses\`; on the
 loopback plane the subnet must be in the upper half of the cluster's pool.
 YAML tags \`!reset\` and \`!override\`, anchors, \`<<\` and every form of
