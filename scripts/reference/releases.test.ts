@@ -2,6 +2,8 @@ import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { CAPABILITIES } from "@skein/common/model/capabilities";
 import { FEATURES, type Feature } from "@skein/common/model/features";
+import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
+import { COMMAND_VERSION_MIN } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { RELEASES as RELEASED_BUILDS } from "../../test/support/last-release.ts";
 import { readSource } from "./names.ts";
@@ -18,6 +20,17 @@ describe("the table of releases", () => {
     const problems = checkReleases(RELEASES, SKEIN_VERSION, findFormats(readSource()));
     const remedy = "List the format in the unreleased row of releases.ts. Add one with set-version";
     expect(problems, remedy).to.deep.equal([]);
+  });
+
+  it("has the floor at the release before the package's version", () => {
+    const earlier = RELEASES.filter(({ version }) => version !== SKEIN_VERSION);
+    expect(
+      { PREVIOUS_RELEASE, COMMAND_VERSION_MIN },
+      "Raise both with the first change after a release",
+    ).to.deep.equal({
+      PREVIOUS_RELEASE: earlier.at(-1)?.version,
+      COMMAND_VERSION_MIN: getFormats(earlier)["COMMAND_VERSION"],
+    });
   });
 
   it("keeps the command version of each released build", () => {

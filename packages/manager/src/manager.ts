@@ -24,6 +24,7 @@ import { DiskHealthMonitor, fastestPeerMs } from "./replication/disk-watch.ts";
 import { encodeCommand } from "./replication/encode-command.ts";
 import { checkCanPropose } from "./replication/errors.ts";
 import { initCluster } from "./replication/first-command.ts";
+import { FloorRaiser, isClusterBelowFloor } from "./replication/floor-raiser.ts";
 import { showsLostEntries } from "./replication/outdated-log.ts";
 import { RaftPeers } from "./replication/peers.ts";
 import { PendingProposals, type ProposalCallback } from "./replication/proposals.ts";
@@ -66,6 +67,7 @@ export class Manager {
   #electedAt: Instant | undefined;
   #listener: Listener | undefined;
   #duties: LeaderRuntime | undefined;
+  #floorRaiser: FloorRaiser | undefined;
   readonly storeNow = () => this.#state.time.now();
   /** Empty unless this manager leads. */
   readonly listJobProgress = (setId: string) => this.#duties?.listJobProgress(setId) ?? [];
@@ -186,9 +188,18 @@ export class Manager {
 
   /** Writes through the log. `done` is called exactly once, at the latest on a timeout. */
   propose(command: Command, request: RequestId | undefined, done: ProposalCallback): void {
+    this.#submit(command, request, done, this.#duties !== undefined);
+  }
+
+  #submit(
+    command: Command,
+    request: RequestId | undefined,
+    done: ProposalCallback,
+    leads: boolean,
+  ): void {
     const error = checkCanPropose({
       isClosed: this.#closed,
-      leads: this.#duties !== undefined,
+      leads,
       waiting: this.#proposals.count,
       disk: this.#disk.admitWrite(classifyReserveUse(command, request !== undefined)),
     });
@@ -237,6 +248,7 @@ export class Manager {
   /** Calls `closed` once the log is completely on disk. */
   close(closed: () => void): void {
     this.#closed = true;
+    this.#floorRaiser?.close();
     this.#duties?.close("this manager is stopping");
     this.#duties = undefined;
     this.#snapshots.close();
@@ -316,32 +328,46 @@ export class Manager {
   }
 
   #roleChanged(effect: Extract<RaftEffect, { readonly kind: "role" }>): void {
-    const { log, metrics, roleChanged } = this.#deps;
-    const leads = effect.role === "leader" && effect.ready;
+    const { log, metrics } = this.#deps;
     const { role, term } = effect;
+    const isElected = role === "leader" && effect.ready;
     log.write("info", LOG_EVENTS.raftRole, {
       role,
       term,
       leader: effect.leader,
       ready: effect.ready,
     });
-    if (role === "leader" && effect.ready && !this.#ready) {
-      metrics.count("skein_raft_leader_changes_total");
-    }
+    if (isElected && !this.#ready) metrics.count("skein_raft_leader_changes_total");
     if (role === "leader" && !effect.ready) this.#electedAt = this.#deps.clock.now();
     // The term's first commit shows how slow disks and links are.
-    if (leads && this.#electedAt !== undefined) this.#slowness.record(this.#electedAt);
-    this.#ready = leads;
+    if (isElected && this.#electedAt !== undefined) this.#slowness.record(this.#electedAt);
     this.#leader = effect.leader;
     if (effect.leader !== undefined) this.#lastLeaderNode = this.#peers.nodeOf(effect.leader);
+    if (role !== "leader" && effect.leader !== undefined) this.#isColdStart = false;
+    this.#floorRaiser?.close();
+    this.#floorRaiser = undefined;
+    const mustRaise = isElected && isClusterBelowFloor(this.view);
+    this.#setLeading(isElected && !mustRaise);
+    if (mustRaise) this.#raiseToFloor();
+  }
+
+  #raiseToFloor(): void {
+    this.#floorRaiser = new FloorRaiser({
+      ...this.#deps,
+      propose: (command, done) => this.#submit(command, undefined, done, true),
+      raised: () => this.#setLeading(true),
+    });
+  }
+
+  #setLeading(leads: boolean): void {
+    this.#ready = leads;
     if (!leads || this.#duties !== undefined) {
       this.#duties?.close("no longer the leader");
       this.#duties = undefined;
       this.#membership.stepDown();
     }
     if (leads) this.#startLeading();
-    if (leads || (role !== "leader" && effect.leader !== undefined)) this.#isColdStart = false;
-    roleChanged?.(this.status());
+    this.#deps.roleChanged?.(this.status());
   }
 
   #startLeading(): void {
@@ -369,6 +395,7 @@ export class Manager {
       propose,
       linearize: (done) => this.linearize(done),
     });
+    this.#isColdStart = false;
     this.#membership.becomeLeader();
     if (this.view.cluster === undefined) initCluster(this.#deps, propose);
   }

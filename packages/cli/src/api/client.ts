@@ -21,6 +21,8 @@ import { retryWhileOverloaded } from "./retry-after.ts";
 const OVERLOAD_RETRY_MS = 30_000;
 /** If a manager has not begun to respond in this time, the request also goes to the next one. */
 const REQUEST_HEDGE_MS = 1500;
+/** A frozen manager delays a command by this much, and the command then goes on unchecked. */
+const RELEASE_PING_MS = 200;
 
 export interface ApiCallError {
   /** The HTTP status, or 0 if the API could not be reached. */
@@ -62,6 +64,7 @@ interface ConnectionFailure extends ApiCallError {
 
 export class ApiClient {
   readonly #endpoints: readonly ApiAddress[];
+  #serverHeader: string | undefined;
 
   /** All endpoints serve the same cluster. The preferred one comes first. */
   constructor(endpoints: readonly ApiAddress[]) {
@@ -72,10 +75,19 @@ export class ApiClient {
     return this.#endpoints;
   }
 
+  /** The release that the last response named. Pings if there was none. Empty if unknown. */
+  async readServerRelease(): Promise<string> {
+    if (this.#serverHeader === undefined) {
+      await this.call({ method: "GET", path: "/_ping", timeoutMs: RELEASE_PING_MS, once: true });
+    }
+    return /^Skein\/(\S+)/.exec(this.#serverHeader ?? "")?.[1] ?? "";
+  }
+
   /** Returns the parsed JSON body, or undefined if the body is empty. */
   async call(request: ApiRequest): Promise<Result<unknown, ApiCallError>> {
     const key = createIdempotencyKey(request);
     const response = await this.stream(request, key);
+    if (response.ok) this.#serverHeader = String(response.value.headers["server"]);
     for (const warning of (response.ok && response.value.headersDistinct[WARNINGS_HEADER]) || []) {
       request.warn?.(decodeURIComponent(warning));
     }

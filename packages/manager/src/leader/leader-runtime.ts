@@ -14,6 +14,7 @@ import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
+import { explainOldNode, isBelowFloor } from "@skein/common/model/version-floor";
 import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
@@ -212,7 +213,10 @@ export class LeaderRuntime {
       const { value } = message;
       const respond = (response: object) =>
         this.#links.get(connection)?.link.send(encode(response));
-      if (value.kind === "lease") this.#lessor.request(nodeId, value, respond);
+      if (value.kind === "hello" && isBelowFloor(value.description.engineVersion)) {
+        const reason = explainOldNode(value.description.engineVersion);
+        this.#links.get(connection)?.link.close(formatLinkRejection(reason));
+      } else if (value.kind === "lease") this.#lessor.request(nodeId, value, respond);
       else if (value.kind === "attach" || value.kind === "find-network") {
         this.#attachments.request(nodeId, value, respond);
       } else if (value.kind === "report-volumes" || value.kind === "find-unused-volumes") {

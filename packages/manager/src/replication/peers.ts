@@ -16,12 +16,12 @@ import type {
   RefusalCause,
 } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
-import { FEATURES } from "@skein/common/model/features";
+import { OLD_CLUSTER_STEPS, PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import type { Instant } from "@skein/common/time";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type RaftConfiguration, type RaftMessage, raftMessageSchema } from "@skein/raft/protocol";
 import { isExpelled } from "@skein/raft/quorum";
-import { COMMAND_VERSION, COMMAND_VERSION_FIRST } from "../store/command-version.ts";
+import { COMMAND_VERSION, COMMAND_VERSION_MIN } from "../store/command-version.ts";
 import { EXPULSION_MESSAGES } from "./member-messages.ts";
 import { type DigestMessage, type RaftPeerNotice, raftPeerNoticeSchema } from "./peer-messages.ts";
 
@@ -81,6 +81,8 @@ export class RaftPeers {
   readonly #reportedAddresses = new Map<RaftId, string>();
   /** The highest command version that each connected peer supports. */
   readonly #versions = new Map<RaftId, number>();
+  /** Peers whose refusal is logged already. They keep dialling. */
+  readonly #belowFloor = new Set<RaftId>();
   /** Members whose log is out of space, including this member. */
   readonly #full = new Set<RaftId>();
   /** The last leadership transfer to this member. */
@@ -186,13 +188,10 @@ export class RaftPeers {
     return [...this.#full].sort(compareIds);
   }
 
-  /** Reports our disk state to the peers whose version understands the notice. */
   broadcastSpace(isFull: boolean): void {
     const notice = { kind: "space", isFull } as const;
     this.#onNotice(this.#options.self, notice);
-    for (const { id, link } of this.#peers.values()) {
-      if ((this.#versions.get(id) ?? 0) >= FEATURES.diskFull) link?.send(encode(notice));
-    }
+    for (const { link } of this.#peers.values()) link?.send(encode(notice));
   }
 
   #onNotice(from: RaftId, notice: RaftPeerNotice): void {
@@ -225,8 +224,9 @@ export class RaftPeers {
     }
     const error = this.#checkPeer(from, identity.nodeId, query.get("life") ?? undefined);
     if (error !== undefined) return error;
-    const version = Number(query.get("commands") ?? COMMAND_VERSION_FIRST);
+    const version = Number(query.get("commands"));
     if (version < this.#options.clusterVersion()) return EXPULSION_MESSAGES["too-old"];
+    if (version < COMMAND_VERSION_MIN) return this.#refuseBelowFloor(from);
     const address = query.get("address");
     let open: Link | undefined;
     return {
@@ -241,6 +241,20 @@ export class RaftPeers {
       closed: () => this.#onIncomingClosed(from, open),
     };
   };
+
+  /**
+   * The reason has no code, because a code ends its receiver. Old managers that are still a
+   * majority must go on, and only a majority of new ones may raise the cluster's version.
+   */
+  #refuseBelowFloor(peer: RaftId): string {
+    const reason = `this manager works only beside Skein ${PREVIOUS_RELEASE} or later`;
+    if (!this.#belowFloor.has(peer)) {
+      const fields = { peer, reason, remedy: OLD_CLUSTER_STEPS };
+      this.#options.log.write("error", "manager refused", fields);
+    }
+    this.#belowFloor.add(peer);
+    return reason;
+  }
 
   /** The certificate proves the peer's identity. The address it reports is not verified. */
   #recordAddress(from: RaftId, at: { readonly nodeId: string; readonly address: string }): void {

@@ -16,6 +16,8 @@ export function classifyReserveUse(command: Command, isFromClient: boolean): Res
     case "remove-network":
     // A node learns of removals only through a session.
     case "join-node":
+    // The leader of an old cluster writes nothing else before it.
+    case "raise-version":
       return "removal";
     case "write-stack":
       return command.revision === undefined ? "removal" : "none";

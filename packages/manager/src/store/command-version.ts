@@ -12,7 +12,12 @@ import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
 export const COMMAND_VERSION = 17;
-/** The version that every binary supports. */
+/**
+ * The previous release's command version. A leader raises an older cluster to it before anything
+ * else, so only `apply` knows of lower versions.
+ */
+export const COMMAND_VERSION_MIN = 17;
+/** The version of the first entries that any log can hold. */
 export const COMMAND_VERSION_FIRST = 1;
 
 /**

@@ -3,7 +3,7 @@ import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { textAt } from "../../api/json-path.ts";
 import { OPTIONAL_REQUEST_MS } from "../../limits.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { type GlobalFlags, print, printJson, tryConnectApi } from "../shared/target.ts";
+import { type GlobalFlags, print, printJson, tryConnectAnyRelease } from "../shared/target.ts";
 
 export function addVersionCommand(program: SkeinCommand): void {
   program
@@ -19,7 +19,7 @@ export function readServerVersion(response: unknown): string {
 
 /** Succeeds without a cluster, because people run it to check an installation. */
 async function printVersions(flags: GlobalFlags): Promise<void> {
-  const api = await tryConnectApi(flags);
+  const api = await tryConnectAnyRelease(flags);
   const request = { method: "GET", path: "/version", timeoutMs: OPTIONAL_REQUEST_MS } as const;
   const response = api.ok ? await api.value.call({ ...request, once: true }) : api;
   if (flags.json === true) {

@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { nodeConfigSchema } from "@skein/common/model/node-config";
+import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-floor";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import {
@@ -226,7 +227,8 @@ async function writeFiles(installation: Installation, settings: InstallSettings)
   const program = readPackageDirectory(findPackageRoot());
   const current = installation.linked("current") ?? program.build;
   if (current !== program.build && isMember(settings) && installation.readyWorker() !== undefined) {
-    throw new Error(`this node runs ${current} in a cluster\nRun: skein upgrade`);
+    const remedy = isBelowFloor(current) ? OLD_CLUSTER_STEPS : "Run: skein upgrade";
+    throw new Error(`this node runs ${current} in a cluster\n${remedy}`);
   }
   mkdirSync(installation.directory, { recursive: true, mode: 0o755 });
   installation.writeSettings(settings);

@@ -3,6 +3,11 @@
 import { existsSync } from "node:fs";
 import { escapeJsonText } from "@skein/common/json";
 import { toDialledAddress } from "@skein/common/model/port-map";
+import {
+  isBelowFloor,
+  OLD_CLUSTER_STEPS,
+  PREVIOUS_RELEASE,
+} from "@skein/common/model/version-floor";
 import { fail, ok, type Result } from "@skein/common/result";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { describeOwnNodeFailure } from "@skein/common/system/config/start-record";
@@ -242,6 +247,21 @@ export function findLocalCluster(
 }
 
 export async function tryConnectApi(
+  options: GlobalFlags,
+  connect: ConnectOptions = {},
+): Promise<Result<ApiClient, string>> {
+  const api = await tryConnectAnyRelease(options, connect);
+  if (!api.ok) return api;
+  const release = await api.value.readServerRelease();
+  if (!isBelowFloor(release)) return api;
+  return fail(
+    `the server runs Skein ${release}, and this command needs ${PREVIOUS_RELEASE} or later\n` +
+      "For a local cluster, run skein down and then skein up.\n" +
+      `For servers, use the skein command of ${release}. ${OLD_CLUSTER_STEPS}`,
+  );
+}
+
+export async function tryConnectAnyRelease(
   options: GlobalFlags,
   connect: ConnectOptions = {},
 ): Promise<Result<ApiClient, string>> {
