@@ -2,7 +2,6 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { FakeCluster } from "../support/fake-cluster.ts";
 import { until } from "../support/wait.ts";
@@ -16,7 +15,6 @@ describe("a change that takes something away", function () {
   let cluster: FakeCluster;
   before(async () => {
     cluster = await FakeCluster.start();
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
   });
   after(() => Promise.all([cluster.close(), shell.close()]));
 

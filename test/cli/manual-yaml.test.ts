@@ -17,7 +17,6 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { parseExperiment } from "@skein/cli/dashboard/experiment-file";
 import { bundleId } from "@skein/common/ids";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { parse, parseDocument } from "yaml";
 
@@ -75,7 +74,6 @@ describe("the manual's YAML blocks", function () {
     home = mkdtempSync(join(tmpdir(), "skein-manual-"));
     shop = join(home, "shop");
     cluster = await FakeCluster.start(1, 0);
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     for (const name of IMAGES) {
       const id = computeDigest(Buffer.from(name));
       const variants = [{ platform: "linux/amd64", manifest: id, config: id, bytes: 1 }];

@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TaskStatus } from "@skein/common/model/task";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -24,7 +23,6 @@ describe("a command that waits for a rollout", function () {
   let cluster: FakeCluster;
   before(async () => {
     cluster = await FakeCluster.start();
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     // A task's first argument says what becomes of it.
     cluster.start = ({ spec }) =>
       OUTCOMES[spec.process.args[0] ?? ""] ?? { state: "rejected", message: "" };

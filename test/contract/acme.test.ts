@@ -49,7 +49,6 @@ class Leader {
       forceRotate: 0,
     };
     const specIndex = this.#bench.store.view.cluster?.specIndex ?? 0;
-    this.#bench.run({ kind: "raise-version", version: COMMAND_VERSION });
     this.#apply({ kind: "set-trust", specIndex, labels, taskHistoryLimit: 5, trust });
     const domain = { hosts: [HOST], targetPort: 80 };
     this.#apply(createService("shop", serviceSpec("shop", { domain })));

@@ -4,7 +4,6 @@ import { applyUpdateFlags } from "@skein/cli/commands/service/service";
 import { updateSpec } from "@skein/cli/commands/shared/requests";
 import { must } from "@skein/common/assert";
 import type { Service } from "@skein/common/model/service";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -54,7 +53,6 @@ describe("engine-api: ForceUpdate", () => {
     });
   beforeEach(async () => {
     cluster = await FakeCluster.start(2, 1);
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
   });
   afterEach(() => cluster.close());
 

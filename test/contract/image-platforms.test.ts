@@ -21,8 +21,7 @@ describe("the platforms of images", () => {
   afterEach(() => cluster.close());
 
   async function start(version: number): Promise<void> {
-    cluster = await FakeCluster.start(1, 0);
-    cluster.apply({ kind: "raise-version", version });
+    cluster = await FakeCluster.start(1, 0, version);
     setAvailability("manager-1", "drain");
     join("intel", "x86_64");
     join("pi", "aarch64");

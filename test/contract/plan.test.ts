@@ -3,7 +3,6 @@ import { buildRedeploySpec } from "@skein/cli/commands/service/run";
 import type { ServiceChangePlan } from "@skein/common/api/skein-responses";
 import { must } from "@skein/common/assert";
 import { bundleId } from "@skein/common/ids";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -67,7 +66,6 @@ describe("the plan of a service", () => {
 
   beforeEach(async () => {
     cluster = await FakeCluster.start(1, 2);
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     const digest = `sha256:${"a".repeat(64)}`;
     cluster.apply({ kind: "put-bundle", bundleId: bundleId("assets"), digest, bytes: 1, by: "" });
     for (const { id: nodeId, status, description } of cluster.store.view.nodes.list()) {

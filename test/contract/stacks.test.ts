@@ -1,5 +1,4 @@
 /** Deploys, updates, rolls back and removes stacks through the API, and checks errors. */
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -278,18 +277,14 @@ describe("stacks", () => {
     expect((await requestApi(socket, "GET /services/theirs_web")).status).to.equal(404);
   });
 
-  it("take names with dots once every manager does", async () => {
+  it("take names with dots", async () => {
     const services = { php8: web({ depends_on: ["php8.1"] }), "php8.1": web() };
-    const early = await deployError("dots?dry-run=1", { Compose: { services } });
-    expect(early).to.include("upgrade all managers");
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     expect(actions(await deploy("dots", { services }))).to.include("create service dots_php8.1");
     const Compose = { services: { "a..b": web() } };
     expect(await deployError("dots", { Compose })).to.include("dots between them");
   });
 
   it("keep the default order of a service with a domain, and are then unchanged", async () => {
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     const settings = { labels: { "skein.domain": "a.example" }, update_config: { delay: "1s" } };
     const compose = { services: { web: web({ deploy: settings }) } };
     await deploy("domain", compose);

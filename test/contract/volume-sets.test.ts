@@ -10,7 +10,6 @@ import { explainObject } from "@skein/manager/api/explain/explain";
 import { buildTimeline } from "@skein/manager/api/history/timeline";
 import { findServiceProblems } from "@skein/manager/api/status/service-problems";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -43,7 +42,6 @@ describe("a volume with a standby", () => {
 
   beforeEach(async () => {
     cluster = await FakeCluster.start(1, 2);
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     api = new ApiClient([cluster.managers[0]?.socket ?? ""]);
     await createSetService(cluster, "db");
   });

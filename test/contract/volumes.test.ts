@@ -39,9 +39,8 @@ for (const hasTable of [true, false]) {
     };
 
     beforeEach(async () => {
-      cluster = await FakeCluster.start(1, 2);
       const version = FEATURES.volumes - (hasTable ? 0 : 1);
-      cluster.apply({ kind: "raise-version", version });
+      cluster = await FakeCluster.start(1, 2, version);
       socket = cluster.managers[0]?.socket ?? "";
       api = new ApiClient([socket]);
       await start();

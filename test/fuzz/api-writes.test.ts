@@ -12,7 +12,6 @@ import { logIndex } from "@skein/common/ids";
 import { ok } from "@skein/common/result";
 import type { ApiBackend } from "@skein/manager/api/shell/backend";
 import type { CommandEnvelope } from "@skein/manager/store/command";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { decodeEnvelope, encodeEnvelope } from "@skein/manager/store/envelope";
 import { createStore } from "@skein/manager/store/store";
 import { expect } from "chai";
@@ -51,7 +50,6 @@ class Bench {
   async prepare(): Promise<readonly [string, WriteRequest][]> {
     const cluster = this.#cluster;
     const { view } = cluster.store;
-    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     await cluster.addAuthority();
     const awaitMajority = () => Promise.resolve(ok(BLOB_BYTES));
     cluster.bundles = { awaitMajority } as unknown as ApiBackend["bundles"];

@@ -33,6 +33,7 @@ import { isUpdateRunning } from "@skein/manager/leader/orchestrator/update-confi
 import type { ReplicationError } from "@skein/manager/replication/errors";
 import type { UnavailablePort } from "@skein/manager/replication/shell/port-check";
 import type { Command, CommandEnvelope } from "@skein/manager/store/command";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { createStore } from "@skein/manager/store/store";
 import { CaServer } from "@skein/manager/trust/ca-server";
 import { FakeLink } from "./fake-link.ts";
@@ -97,16 +98,18 @@ export class FakeCluster {
   readonly #storeKey = generateStoreKey();
   readonly #beats: NodeJS.Timeout;
   readonly #time = performance.now();
+  readonly #firstVersion: number;
   #index = 0;
   #pid = 40_000;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, firstVersion: number) {
+    this.#firstVersion = firstVersion;
     this.directory = directory;
     this.#beats = setInterval(() => this.settle(), 10);
   }
 
-  static async start(managers = 1, workers = 2): Promise<FakeCluster> {
-    const cluster = new FakeCluster(await mkdtemp(join(tmpdir(), "skein-api-")));
+  static async start(managers = 1, workers = 2, version = COMMAND_VERSION): Promise<FakeCluster> {
+    const cluster = new FakeCluster(await mkdtemp(join(tmpdir(), "skein-api-")), version);
     cluster.apply({
       kind: "init-cluster",
       cluster: {
@@ -141,7 +144,7 @@ export class FakeCluster {
   apply(command: Command, request?: RequestId) {
     this.#index += 1;
     const time = storeTime(Math.round(performance.now() - this.#time));
-    const version = this.store.view.cluster?.clusterVersion ?? 1;
+    const version = this.store.view.cluster?.clusterVersion ?? this.#firstVersion;
     const envelope = { version, time, wall: Date.now(), command };
     const full = request === undefined ? envelope : { ...envelope, request };
     this.onEntry(this.#index, full);

@@ -1,7 +1,6 @@
 /** A node's attachment client and the leader's server, on a real store and a simulated clock. */
 import { logIndex, networkId, nodeId, sessionId, taskId } from "@skein/common/ids";
 import type { AttachmentRequest } from "@skein/common/model/attachment";
-import { FEATURES } from "@skein/common/model/features";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import { fail, ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
@@ -33,9 +32,8 @@ class World {
   readonly #server: AttachmentServer;
   #sessions = 0;
 
-  constructor(version: number = FEATURES.attachments) {
+  constructor() {
     const { bench, clock } = this;
-    bench.run({ kind: "raise-version", version });
     for (const name of ["shared", "closed"]) {
       const flags = { internal: false, attachable: name === "shared", encrypted: true };
       const spec = { name, labels: {}, options: {}, ...flags };
@@ -47,7 +45,7 @@ class World {
         const { outcome } = this;
         this.proposals += 1;
         clock.after(10, () => {
-          const result = outcome === "lost" ? undefined : bench.run(command, { version });
+          const result = outcome === "lost" ? undefined : bench.run(command);
           if (outcome === "stored" && result?.ok) done(ok({ ...result.value, index: logIndex(0) }));
           else done(fail({ code: "outcome-unknown", message: "timed out" }));
         });
@@ -131,12 +129,6 @@ describe("attachments of standalone containers", () => {
     expect(world.find("shared")).to.include("no connection to a leader");
     world.connect(false);
     expect(world.find("shared")).to.include("upgrade all managers");
-    const older = new World(5);
-    older.connect();
-    older.acquire("a");
-    expect(older.find("shared")).to.include("Run: skein upgrade");
-    expect(older.errors.join()).to.include("Run: skein upgrade");
-    expect(older.proposals).to.equal(0);
   });
 
   it("outlasts a change of leader, and merges calls that wait", () => {

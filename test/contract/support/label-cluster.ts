@@ -35,9 +35,7 @@ export class LabelCluster {
   }
 
   static async start(version = COMMAND_VERSION): Promise<LabelCluster> {
-    const fake = await FakeCluster.start(1, 0);
-    fake.apply({ kind: "raise-version", version });
-    return new LabelCluster(fake);
+    return new LabelCluster(await FakeCluster.start(1, 0, version));
   }
 
   get web() {

@@ -13,7 +13,6 @@ import { listRoutes } from "@skein/manager/leader/dispatcher/routes";
 import { isTaskWanted } from "@skein/manager/leader/orchestrator/slot-state";
 import { SmallCluster } from "@skein/manager/leader/orchestrator/small-cluster.testing";
 import type { Command } from "@skein/manager/store/command";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { SimClock } from "../sim-clock.ts";
 import { type SimApp, SimIngress, type Visit } from "./ingress.ts";
 import { type PolledCluster, SimPoller } from "./poller.ts";
@@ -60,7 +59,6 @@ export class SmallSite implements PolledCluster {
 
   constructor(nodes: readonly string[], load: ProgramLoader) {
     this.#load = load;
-    this.cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     for (const name of nodes) this.#boot(name);
   }
 

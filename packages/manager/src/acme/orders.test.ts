@@ -49,7 +49,6 @@ class World {
   #leader = new CertificateOrders();
 
   constructor(...hosts: readonly string[]) {
-    this.bench.run({ kind: "raise-version", version: COMMAND_VERSION });
     for (const host of hosts) this.deploy(host);
   }
 

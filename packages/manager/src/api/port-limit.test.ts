@@ -17,7 +17,6 @@ describe("the limit on published ports", () => {
   let bench: Bench;
   beforeEach(() => {
     bench = createCluster();
-    bench.run({ kind: "raise-version", version: COMMAND_VERSION });
   });
   const apply = (command: Command) =>
     expect(bench.say(command, { version: COMMAND_VERSION })).to.equal("accepted");

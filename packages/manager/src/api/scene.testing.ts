@@ -12,6 +12,7 @@ import type { ServiceSpec } from "@skein/common/model/service";
 import type { TaskStatus } from "@skein/common/model/task";
 import { storeTime } from "@skein/common/time";
 import type { Command } from "../store/command.ts";
+import { COMMAND_VERSION } from "../store/command-version.ts";
 import { createStore, type Store } from "../store/store.ts";
 
 /**
@@ -23,7 +24,12 @@ export function scene(): Store {
   let index = 0;
   const apply = (command: Command): void => {
     index += 1;
-    const envelope = { version: 1, time: storeTime(index), wall: 1_000_000 + index, command };
+    const envelope = {
+      version: COMMAND_VERSION,
+      time: storeTime(index),
+      wall: 1_000_000 + index,
+      command,
+    };
     const result = store.apply(logIndex(index), envelope);
     if (!result.ok) throw new Error(`${command.kind}: ${result.error.message}`);
   };

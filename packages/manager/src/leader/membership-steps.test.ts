@@ -1,12 +1,11 @@
 import { nodeId, raftId } from "@skein/common/ids";
 import type { RaftConfiguration } from "@skein/raft/protocol";
 import { expect } from "chai";
-import { createCluster, joinNode } from "../store/testing.ts";
+import { createCluster, createClusterAt, joinNode } from "../store/testing.ts";
 import { type MembershipState, planMembershipSteps } from "./membership-steps.ts";
 
 /** The managers m1, m2, m3 with the members r1, r2, r3; m1 leads. */
-function scene() {
-  const bench = createCluster();
+function scene(bench = createCluster()) {
   for (const at of [2, 3]) {
     bench.run({ ...joinNode(`m${at}`), role: "manager" });
     bench.run(register(`m${at}`, `r${at}`));
@@ -139,7 +138,7 @@ describe("membership controller", () => {
   });
 
   it("uses newer commands when every member knows them, and not before", () => {
-    const { view } = scene().store;
+    const { view } = scene(createClusterAt(1)).store;
     const known = (...versions: readonly number[]): MembershipState => {
       const known = versions.map((version, at) => [raftId(`r${at + 1}`), version] as const);
       return { ...state(), versions: new Map(known) };

@@ -7,7 +7,7 @@ import { COMMAND_VERSION, stripNewerFields } from "../store/command-version.ts";
 import { createStore } from "../store/store.ts";
 import {
   createBench,
-  createCluster,
+  createClusterAt,
   createConfig,
   createService,
   initCluster,
@@ -28,9 +28,9 @@ describe("a command as an entry", () => {
     expect(sealed.ok ? "" : sealed.error.code).to.equal("change-too-large");
   });
 
-  const encodeError = (command: Command): string => {
+  const encodeError = (command: Command, version = COMMAND_VERSION): string => {
     const at = { time: 0, wall: 0, request: undefined };
-    const sealed = encodeCommand(createCluster().store.view, command, at);
+    const sealed = encodeCommand(createClusterAt(version).store.view, command, at);
     return sealed.ok ? "" : `${sealed.error.code} ${sealed.error.message}`;
   };
   const withTask = (change: Partial<TaskSpec>): Command => {
@@ -146,7 +146,7 @@ describe("a command as an entry", () => {
   });
 
   it("holds a ForceUpdate above 2^53 only when every manager knows its high bits", () => {
-    expect(encodeError(withTask({ forceUpdateHigh: 1 }))).to.match(/^newer-version /);
+    expect(encodeError(withTask({ forceUpdateHigh: 1 }), 4)).to.match(/^newer-version /);
   });
 });
 

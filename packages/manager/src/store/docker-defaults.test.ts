@@ -2,13 +2,12 @@ import { serviceId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { expect } from "chai";
-import { createCluster, createService, port, serviceSpec, updateService } from "./testing.ts";
+import { createClusterAt, createService, port, serviceSpec, updateService } from "./testing.ts";
 
 describe("a service's composeDefaults", () => {
   it("is set only when a stack's service is created under its command version", () => {
-    const bench = createCluster();
+    const bench = createClusterAt(FEATURES.composeDefaults - 1);
     const labels = { [STACK_LABEL]: "shop" };
-    bench.run({ kind: "raise-version", version: FEATURES.composeDefaults - 1 });
     bench.run(createService("old", serviceSpec("old", { labels })));
     bench.run({ kind: "raise-version", version: FEATURES.composeDefaults });
     bench.run(createService("new", serviceSpec("new", { labels })));
@@ -24,9 +23,8 @@ describe("a service's composeDefaults", () => {
 
 describe("a service's dockerDefaults", () => {
   it("is set at creation under its command version, and no update changes it", () => {
-    const bench = createCluster();
+    const bench = createClusterAt(FEATURES.dockerDefaults - 1);
     const read = (name: string) => bench.store.view.services.get(serviceId(name));
-    bench.run({ kind: "raise-version", version: FEATURES.dockerDefaults - 1 });
     bench.run(createService("old"));
     const { taskIndex } = read("old") ?? {};
     bench.run({ kind: "raise-version", version: FEATURES.dockerDefaults });

@@ -11,8 +11,7 @@ describe("labels with the names of an object's properties", () => {
   const encodeAt = (version: number) => encodeEnvelope({ version, time: 1, wall: 1, command });
 
   it("reach the store, and survive a snapshot", () => {
-    const { store, run } = createCluster();
-    run({ kind: "raise-version", version: COMMAND_VERSION });
+    const { store } = createCluster();
     const index = logIndex(store.view.index + 1);
     expect(store.applyEntry(index, encodeAt(COMMAND_VERSION)).ok).to.equal(true);
     const restored = createStore();

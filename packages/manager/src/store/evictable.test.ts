@@ -6,7 +6,13 @@ import { DEPLOY_MS_MAX, type EvictionContext, listEvictable } from "../api/unuse
 import type { Command } from "./command.ts";
 import type { Evictable } from "./evictable.ts";
 import { findStoreViolations } from "./invariants.ts";
-import { type Bench, createCluster, createService, serviceSpec, updateService } from "./testing.ts";
+import {
+  type Bench,
+  createClusterAt,
+  createService,
+  serviceSpec,
+  updateService,
+} from "./testing.ts";
 
 const digest = (n: number): string => `sha256:${String(n).repeat(64)}`;
 const LATER = { wall: 2 * DEPLOY_MS_MAX, running: [], deployedAt: new Map() };
@@ -44,8 +50,7 @@ const evict = (item: Evictable) =>
 
 describe("eviction", () => {
   beforeEach(() => {
-    bench = createCluster();
-    bench.run({ kind: "raise-version", version: FEATURES.eviction });
+    bench = createClusterAt(FEATURES.eviction);
   });
   afterEach(() => expect(findStoreViolations(bench.store.view)).to.deep.equal([]));
 

@@ -9,6 +9,7 @@ import {
   type Bench,
   createBench,
   createCluster,
+  createClusterAt,
   createService,
   fillSlots,
   port,
@@ -40,7 +41,6 @@ function shown({ store: { view } }: Bench, name: string): readonly unknown[] {
 describe("a service's address on ingress", () => {
   it("is given only for an ingress port, and never to a task", () => {
     const bench = createCluster();
-    bench.run(RAISE);
     create(bench, "quiet", []);
     create(bench, "direct", [{ ...port(81), mode: "host" }]);
     create(bench, "web", [port(80)]);
@@ -53,7 +53,6 @@ describe("a service's address on ingress", () => {
 
   it("stays through updates, and is hidden while no port is published", () => {
     const bench = createCluster();
-    bench.run(RAISE);
     create(bench, "web", []);
     const seen = [[port(80)], [port(0), port(81, 81)], [], [port(82)]].map((ports) => {
       update(bench, "web", ports);
@@ -63,8 +62,7 @@ describe("a service's address on ingress", () => {
   });
 
   it("is given to stored services when the version is raised, and replaces no task", () => {
-    const old = createCluster();
-    old.run({ kind: "raise-version", version: FEATURES.addresses - 1 });
+    const old = createClusterAt(FEATURES.addresses - 1);
     create(old, "gone", [port(81)]);
     create(old, "web", [port(80)]);
     old.run(fillSlots(old.store, "web", { 1: "t1" }));
@@ -80,7 +78,6 @@ describe("a service's address on ingress", () => {
 
   it("does not stop a service if the pool is full, and goes to a waiting task when freed", () => {
     const bench = createCluster("10.65.0.0/30");
-    bench.run(RAISE);
     create(bench, "first", [port(80)]);
     create(bench, "second", [port(81)]);
     bench.run(fillSlots(bench.store, "second", { 1: "t1" }));

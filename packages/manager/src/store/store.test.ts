@@ -1,6 +1,7 @@
 import { logIndex, requestId, serviceId } from "@skein/common/ids";
 import { expect } from "chai";
 import { COMMAND_HANDLERS } from "./apply/handlers.ts";
+import { COMMAND_VERSION } from "./command-version.ts";
 import { encodeEnvelope } from "./envelope.ts";
 import { CACHED_RESPONSES_MAX } from "./response-cache.ts";
 import { createStore } from "./store.ts";
@@ -8,6 +9,7 @@ import {
   type Bench,
   createBench,
   createCluster,
+  createClusterAt,
   createConfig,
   createService,
   fillSlots,
@@ -63,7 +65,7 @@ describe("a repeated request", () => {
 });
 
 describe("command versions", () => {
-  for (const version of [0, 2, Number.MAX_SAFE_INTEGER]) {
+  for (const version of [0, COMMAND_VERSION + 1, Number.MAX_SAFE_INTEGER]) {
     it(`rejects version ${version}, whatever the command`, () => {
       const bench = createCluster();
       const before = bench.store.view.nodes.list();
@@ -75,7 +77,11 @@ describe("command versions", () => {
 
   const envelope = { version: 1, time: 5, wall: 5, command: { kind: "fold-sheep" } };
   const entries = [
-    { name: "a newer command", value: { ...envelope, version: 2 }, says: "newer-version" },
+    {
+      name: "a newer command",
+      value: { ...envelope, version: COMMAND_VERSION + 1 },
+      says: "newer-version",
+    },
     { name: "a command that never was", value: envelope, says: "bug" },
     { name: "no envelope", value: "hello", says: "bug" },
   ];
@@ -92,7 +98,7 @@ describe("command versions", () => {
   }
 
   it("are raised, never lowered", () => {
-    const bench = createCluster();
+    const bench = createClusterAt(1);
     expect(bench.say({ kind: "raise-version", version: 0 })).to.equal("accepted");
     expect(bench.store.view.cluster?.clusterVersion).to.equal(1);
     expect(bench.say({ kind: "raise-version", version: 2 })).to.equal("accepted");

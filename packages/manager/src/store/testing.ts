@@ -19,6 +19,7 @@ import type {
   CommandOf,
   CommandResult,
 } from "./command.ts";
+import { COMMAND_VERSION } from "./command-version.ts";
 import { createStore, type Store } from "./store.ts";
 import type { RowChange } from "./view.ts";
 
@@ -33,13 +34,14 @@ export interface Bench {
   say(command: Command, envelope?: Partial<CommandEnvelope>): string;
 }
 
-export function createBench(store = createStore()): Bench {
+/** Entries have the cluster's version, as a leader's do. `firstVersion` is that of a new cluster. */
+export function createBench(store = createStore(), firstVersion = COMMAND_VERSION): Bench {
   const changes: RowChange[] = [];
   store.onChange((some) => changes.push(...some));
   const run = (command: Command, envelope: Partial<CommandEnvelope> = {}) => {
     const index = logIndex(store.view.index + 1);
     return store.apply(index, {
-      version: 1,
+      version: store.view.cluster?.clusterVersion ?? firstVersion,
       time: index,
       wall: 1000 + index,
       command,
@@ -56,8 +58,13 @@ export function createBench(store = createStore()): Bench {
 }
 
 /** A cluster of the manager m1 and the ready worker n1. */
-export function createCluster(taskPool = "10.65.0.0/16"): Bench {
-  const bench = createBench();
+export function createCluster(taskPool?: string): Bench {
+  return createClusterAt(COMMAND_VERSION, taskPool);
+}
+
+/** The same cluster, as a release with this command version created it. */
+export function createClusterAt(version: number, taskPool?: string): Bench {
+  const bench = createBench(createStore(), version);
   bench.run(initCluster(taskPool));
   bench.run(joinNode("n1"));
   return bench;

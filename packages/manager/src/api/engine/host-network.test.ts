@@ -10,18 +10,16 @@ const IMAGE = `box@sha256:${"a".repeat(64)}`;
 const OWN_PORT = { TargetPort: 80, PublishedPort: 80, PublishMode: "host" };
 
 interface Options {
-  readonly version?: number;
   readonly image?: string;
   readonly ports?: readonly object[];
   readonly networks?: readonly string[];
 }
 
 function create(plane: PlaneName, options: Options = {}) {
-  const { version = FEATURES.hostNetwork, image = IMAGE, networks = ["host"] } = options;
+  const { image = IMAGE, networks = ["host"] } = options;
   const bench = createBench();
   const init = initCluster();
   bench.run({ ...init, cluster: { ...init.cluster, plane } });
-  bench.run({ kind: "raise-version", version });
   const Networks = networks.map((Target) => ({ Target }));
   const body = {
     Name: "web",
@@ -53,14 +51,12 @@ describe("a service on the network host", () => {
   it("keeps its loopback address where the loopback plane needs one", () => {
     expect(outcome("loopback", { image: "host" })).to.equal(false);
     expect(outcome("loopback", { ports: [{ TargetPort: 80 }] })).to.equal(false);
-    expect(outcome("loopback", { version: 5 })).to.equal(false);
   });
 
-  it("is refused on other planes with a forwarded port or an older manager", () => {
+  it("is refused on other planes with a forwarded port", () => {
     for (const port of [{ TargetPort: 80 }, { ...OWN_PORT, PublishedPort: 81 }]) {
       expect(outcome("kernel", { ports: [port] })).to.include("mode=host,published=80,target=80");
     }
-    expect(outcome("kernel", { version: 5 })).to.include("Run: skein upgrade");
   });
 
   it("needs its command version, and is inspected as it was sent", () => {

@@ -14,12 +14,11 @@ import { buildNetworkCreate, inspectNetwork } from "../networks.ts";
 import { serviceToEngine } from "./service.ts";
 import { taskToEngine } from "./task.ts";
 
-/** A cluster whose managers all support IPv6 networks. `plane` is its network mode. */
+/** `plane` is the cluster's network mode. */
 function cluster(plane: "kernel" | "loopback" = "kernel"): Bench {
   const bench = createBench();
   const init = initCluster();
   bench.run({ ...init, cluster: { ...init.cluster, plane } });
-  bench.run({ kind: "raise-version", version: 2 });
   bench.run(joinNode("n1"));
   return bench;
 }
@@ -28,14 +27,12 @@ function cluster(plane: "kernel" | "loopback" = "kernel"): Bench {
 function create(bench: Bench, pools: readonly object[], more: object = { EnableIPv6: true }) {
   const body = { Name: "both", ...more, IPAM: { Config: pools } };
   const created = buildNetworkCreate(bench.store.view, body, "both");
-  return created.ok ? bench.say(created.value.command, { version: 2 }) : created.error.message;
+  return created.ok ? bench.say(created.value.command) : created.error.message;
 }
 
 describe("an internal network on the loopback plane", () => {
-  it("waits until every leader would isolate its tasks", () => {
+  it("is accepted", () => {
     const bench = cluster("loopback");
-    expect(create(bench, [], { Internal: true })).to.include("Run: skein upgrade");
-    bench.run({ kind: "raise-version", version: 10 });
     expect(create(bench, [], { Internal: true })).to.equal("accepted");
   });
 });
@@ -56,15 +53,13 @@ describe("networks with an address range", () => {
     return created.ok ? bench.say(created.value.command, { version }) : created.error.message;
   };
 
-  it("wait until every manager knows them, and need a subnet", () => {
-    expect(run(cluster(), FEATURES.addresses)).to.match(/^newer-version/);
+  it("need their command version, and a subnet", () => {
     expect(run(cluster(), 2)).to.include("does not decode");
     expect(run(cluster(), 2, [{ IPRange: pool.IPRange }])).to.include("require --subnet");
   });
 
   it("give out only the range's free addresses, and show what was requested", () => {
     const bench = cluster();
-    bench.run({ kind: "raise-version", version: FEATURES.addresses });
     expect(run(bench, FEATURES.addresses)).to.equal("accepted");
     const spec = serviceSpec("web");
     const networks = [{ networkId: networkId("part"), aliases: [] }];

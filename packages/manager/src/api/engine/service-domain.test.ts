@@ -3,8 +3,13 @@ import { expect } from "chai";
 import { listRoutes, routeTable } from "../../leader/dispatcher/routes.ts";
 import { COMMAND_VERSION, requiredCommandVersion } from "../../store/command-version.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
-import { createCluster, createService, port, serviceSpec } from "../../store/testing.ts";
-import { requireLabelFeatures } from "../require-feature.ts";
+import {
+  createCluster,
+  createClusterAt,
+  createService,
+  port,
+  serviceSpec,
+} from "../../store/testing.ts";
 import { applyDomainLabel } from "./service-domain.ts";
 import { findIngressBypass } from "./service-labels.ts";
 
@@ -40,21 +45,12 @@ describe("a service's domains", () => {
     expect(error(read("a.example", { endpointMode: "dnsrr" }))).to.include("endpoint mode");
     const ports = [{ ...port(443), mode: "host" } as const];
     expect(error(read("a.example", { ports }))).to.include("host mode");
-    const gate = requireLabelFeatures(
-      { clusterVersion: 5 },
-      { "skein.domain": "a.example" },
-      "service",
-      "set",
-    );
-    expect(JSON.stringify(gate)).to.include("earlier release");
   });
 
   it("share their ports with other domains and rules, and with nothing else", () => {
     const bench = createCluster();
-    const create = (spec: ServiceSpec): string =>
-      bench.say(createService(spec.name, spec), { version: COMMAND_VERSION });
+    const create = (spec: ServiceSpec): string => bench.say(createService(spec.name, spec));
     expect(requiredCommandVersion(createService("web", accept("a.example")))).to.equal(6);
-    bench.run({ kind: "raise-version", version: COMMAND_VERSION });
     expect(create(accept("a.example,b.example", { ports: [port(22, 22)] }))).to.equal("accepted");
     expect(create(accept("c.example,b.example", {}, "twin"))).to.include("b.example/ are answered");
     const api = { labels: { "skein.http.path": "/api" } };
@@ -73,22 +69,16 @@ describe("a service's domains", () => {
 });
 
 function createBench(version = COMMAND_VERSION) {
-  const bench = createCluster();
-  bench.run({ kind: "raise-version", version });
-  const create = (spec: ServiceSpec) => bench.say(createService(spec.name, spec), { version });
+  const bench = createClusterAt(version);
+  const create = (spec: ServiceSpec) => bench.say(createService(spec.name, spec));
   return { view: bench.store.view, create };
 }
 
 describe("domains for several ports", () => {
   const TWO = "app.example:3000,admin.example:9000";
 
-  it("need all managers to know them", () => {
-    const { view, create } = createBench(10);
-    const spec = serviceSpec("web", { labels: { "skein.domain": TWO } });
-    const result = applyDomainLabel(spec, { verb: "create", cluster: view.cluster });
-    expect(result.ok || result.error.message).to.match(
-      /with two domain ports: .*\nRun: skein upgrade/,
-    );
+  it("need their command version", () => {
+    const { create } = createBench(10);
     expect(requiredCommandVersion(createService("web", accept(TWO)))).to.equal(11);
     expect(create(accept(TWO))).not.to.equal("accepted");
     const { domain: _domain, ...stripped } = accept(TWO);
@@ -143,11 +133,8 @@ describe("a redirect between hosts", () => {
     expect(findStoreViolations(view)).to.deep.equal([]);
   });
 
-  it("needs all managers, but leaves older nodes and the service's other ports as they are", () => {
+  it("leaves the service's other ports as they are", () => {
     const spec = accept("a.example", { labels: WWW, ports: [{ ...port(22), mode: "host" }] });
-    const check = (version: number) =>
-      requireLabelFeatures({ clusterVersion: version }, spec.labels, "service", "set").ok;
-    expect([check(10), check(11)]).to.deep.equal([false, true]);
     expect(findIngressBypass(spec)).to.equal(undefined);
     const { view, create } = createBench();
     expect(create(spec)).to.equal("accepted");

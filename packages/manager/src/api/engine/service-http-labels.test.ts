@@ -5,45 +5,29 @@ import { joinRoutes } from "@skein/common/model/split-route";
 import { expect } from "chai";
 import { BroadcastTable } from "../../leader/dispatcher/broadcast-table.ts";
 import { listRoutes, routeTable } from "../../leader/dispatcher/routes.ts";
-import { versionToPropose } from "../../replication/encode-command.ts";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
-import { createCluster, createService, port, serviceSpec } from "../../store/testing.ts";
-import { requireLabelFeatures } from "../require-feature.ts";
+import { createClusterAt, createService, port, serviceSpec } from "../../store/testing.ts";
 import { findIngressBypass } from "./service-labels.ts";
 
 const AUTH = { "skein.http.basic-auth": "users" };
 
 function createBench(version: number) {
-  const bench = createCluster();
-  bench.run({ kind: "raise-version", version });
+  const bench = createClusterAt(version);
   const create = (name: string, labels: ServiceSpec["labels"]): string =>
-    bench.say(createService(name, serviceSpec(name, { labels, ports: [port(80)] })), { version });
+    bench.say(createService(name, serviceSpec(name, { labels, ports: [port(80)] })));
   return { bench, view: bench.store.view, create };
 }
 
 describe("the labels of command version 11 below skein.http", () => {
-  const check = (change: Partial<ServiceSpec>, version = COMMAND_VERSION): string => {
+  const check = (change: Partial<ServiceSpec>): string => {
     const spec = serviceSpec("web", { labels: AUTH, ...change });
-    const gate = requireLabelFeatures(
-      { clusterVersion: version },
-      spec.labels,
-      "service",
-      "create with",
-    );
-    if (!gate.ok) return gate.error.message;
     return (
       findLabelError(spec.task.process.labels, "container") ?? findIngressBypass(spec) ?? "valid"
     );
   };
 
-  it("are refused while a manager is older", () => {
-    expect(check({}, 10)).to.match(/with skein.http.basic-auth: .*\nRun: skein upgrade/);
-    expect(check({})).to.equal("valid");
-    const command = createService("web", serviceSpec("web", { labels: AUTH }));
-    expect(versionToPropose(command)).to.equal(11);
-  });
-
   it("are refused for ports that clients reach past them", () => {
+    expect(check({})).to.equal("valid");
     expect(check({ ports: [{ ...port(80), mode: "host" }] })).to.include("not in host mode");
     expect(check({ ports: [{ ...port(53, 53), protocol: "udp" }] })).to.include("port 53/udp");
     const { task } = serviceSpec("web");

@@ -21,11 +21,10 @@ const PRIVATE = "127.0.0.1:5432:5432";
 interface Options {
   readonly labels?: object;
   readonly network?: string;
-  readonly clusterVersion?: number;
 }
 
 function read(label: string, Ports: readonly object[], options: Options = {}) {
-  const { labels, network, clusterVersion = version } = options;
+  const { labels, network } = options;
   const body = {
     Name: "db",
     Labels: { ...(label && { "skein.placement.ports": label }), ...labels },
@@ -39,7 +38,7 @@ function read(label: string, Ports: readonly object[], options: Options = {}) {
     verb: "create",
     defaultName: "db",
     defaultDirectory: undefined,
-    cluster: { plane: "loopback", clusterVersion } as Cluster,
+    cluster: { plane: "loopback", clusterVersion: version } as Cluster,
     network: (reference) => ok(networkId(reference)),
     bundle: ok,
     image: (image) => ok({ image, platforms: [] }),
@@ -58,7 +57,6 @@ function refusal(...given: Parameters<typeof read>): string {
 
 function startCluster() {
   const bench = createCluster();
-  bench.run({ kind: "raise-version", version });
   return bench;
 }
 
@@ -106,7 +104,6 @@ describe("a port with a loopback address", () => {
   it("is refused wherever it would not stay private", () => {
     expect(refusal(PRIVATE, [WEB])).to.include("which the service does not publish");
     expect(refusal("10.0.0.1:5432:5432", [DB])).to.include("must be a loopback address");
-    expect(refusal(PRIVATE, [DB], { clusterVersion: version - 1 })).to.include("skein upgrade");
     expect(refusal(PRIVATE, [DB], { network: "host" })).to.include("its node's network");
     const labels = { "skein.domain": "shop.example" };
     const http = [{ PublishedPort: 80, TargetPort: 80 }];

@@ -17,7 +17,6 @@ const DATA = { volumes: ["data:/data"] };
 function createStack(first: YamlMap = {}) {
   const { store, say } = createCluster();
   const { view } = store;
-  say({ kind: "raise-version", version: COMMAND_VERSION });
   const apply = (command: Command) =>
     expect(say(command, { version: COMMAND_VERSION })).to.equal("accepted");
   let ids = 0;

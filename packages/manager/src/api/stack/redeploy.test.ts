@@ -2,20 +2,14 @@ import { fail } from "@skein/common/result";
 import type { YamlMap, YamlTree } from "@skein/compose/tree";
 import { expect } from "chai";
 import { COMMAND_VERSION } from "../../store/command-version.ts";
-import { createCluster } from "../../store/testing.ts";
+import { createClusterAt } from "../../store/testing.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { planStackDeployment } from "./deploy.ts";
 
 describe("a stack that is deployed again", () => {
   function createStack(version: number = COMMAND_VERSION) {
-    const { store, say } = createCluster();
+    const { store, say } = createClusterAt(version);
     const { view } = store;
-    const envelope = { version };
-    const raise = (to: number) => {
-      say({ kind: "raise-version", version: to });
-      envelope.version = to;
-    };
-    raise(version);
     let ids = 0;
     const secrets = { seal: () => fail("unused"), hasValue: () => fail("unused") };
     const context = { view, newId: () => `id${(ids += 1)}`, secrets, defaultDirectory: "/" };
@@ -26,7 +20,7 @@ describe("a stack that is deployed again", () => {
       const plan = planStackDeployment(request, context);
       if (!plan.ok) throw new Error(plan.error.message);
       const { command } = plan.value;
-      if (command !== undefined) expect(say(command, envelope)).to.equal("accepted");
+      if (command !== undefined) expect(say(command)).to.equal("accepted");
       return plan.value;
     };
     const web = () => view.serviceByName("app_web") ?? expect.fail("no service");
@@ -36,9 +30,9 @@ describe("a stack that is deployed again", () => {
       const request = { body, version: web().version, rollback: undefined, defaultDirectory: "/" };
       const update = buildServiceUpdate(web(), { ...request, names: createNameResolvers(view) });
       if (!update.ok) throw new Error(update.error.message);
-      expect(say(update.value.command, envelope)).to.equal("accepted");
+      expect(say(update.value.command)).to.equal("accepted");
     };
-    return { deploy, force, web, raise };
+    return { deploy, force, web, say };
   }
 
   it("restarts a new service without restart and deploy only after a failure", () => {
@@ -57,10 +51,13 @@ describe("a stack that is deployed again", () => {
   });
 
   it("keeps restarting such a service if an earlier release created it", () => {
-    const { deploy, web, raise } = createStack(13);
+    const { steps = [] } = createStack().deploy({ replicas: 1 }).command ?? {};
+    const { deploy, web, say } = createStack(13);
+    expect(steps.map((step) => say(step))).to.deep.equal(["accepted", "accepted"]);
+    say({ kind: "raise-version", version: COMMAND_VERSION });
+    const { taskIndex } = web();
     deploy(null);
-    raise(COMMAND_VERSION);
-    expect(deploy(null).command).to.equal(undefined);
+    expect(web().taskIndex).to.equal(taskIndex);
     expect(web().spec.task.restart?.condition ?? "any").to.equal("any");
   });
 

@@ -42,7 +42,6 @@ export class SmallStack extends SmallCluster {
 
   constructor(historyLimit = 5, version = COMMAND_VERSION) {
     super(historyLimit, version);
-    this.apply({ kind: "raise-version", version });
     this.capabilities.push("leases");
     this.join("w1");
   }

@@ -73,7 +73,11 @@ describe("names in the serving table", () => {
     const network = { name: "back", labels: {}, options: {}, ...flags };
     bench.run({ kind: "create-network", networkId: networkId("w1"), spec: network });
     const networks = [{ networkId: networkId("w1"), aliases: [] }];
-    const pinned = `mq:v1@sha256:${"a".repeat(64)}`;
+    const id = `sha256:${"a".repeat(64)}`;
+    const variants = [{ platform: "linux/amd64", manifest: id, config: id, bytes: 1 }];
+    const stored = { id, names: ["mq:v1"], origins: [], variants, blobs: [] };
+    bench.run({ kind: "change-images", change: { action: "put", image: stored } });
+    const pinned = `mq:v1@${id}`;
     for (const [name, image] of Object.entries({ container: pinned, process: "host" })) {
       const spec = serviceSpec(name);
       const process = { ...spec.task.process, image, hostname: "mq-{{.Task.Slot}}" };

@@ -1,7 +1,6 @@
 import type { UpdateConfig } from "@skein/common/model/service";
 import { addStoreTime } from "@skein/common/time";
 import { expect } from "chai";
-import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { port } from "../../store/testing.ts";
 import { listRoutes } from "../dispatcher/routes.ts";
 import { getRollout } from "./rollout.ts";
@@ -23,7 +22,6 @@ class Web extends SmallCluster {
     trial: object = { trialMs: TRIAL_MS },
   ) {
     super();
-    this.apply({ kind: "raise-version", version: COMMAND_VERSION });
     for (const name of ["w1", "w2", "w3", "w4"]) this.join(name);
     const update: UpdateConfig = { ...UPDATE_DEFAULTS, order: "start-first", ...config };
     this.create("web", { replicas, update, ports: [port(8080, 80)] });

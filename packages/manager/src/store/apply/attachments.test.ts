@@ -5,14 +5,13 @@ import { NODE_ATTACHMENTS_MAX } from "@skein/common/model/limits";
 import { expect } from "chai";
 import { findStoreViolations } from "../invariants.ts";
 import { createStore } from "../store.ts";
-import { type Bench, createCluster, joinNode } from "../testing.ts";
+import { type Bench, createCluster, createClusterAt, joinNode } from "../testing.ts";
 
 const version = FEATURES.attachments;
 
 const SHARED = networkId("shared");
 
 function createNetworks(bench = createCluster()): Bench {
-  bench.run({ kind: "raise-version", version });
   for (const name of ["shared", "closed"]) {
     const flags = { internal: false, attachable: name === "shared", encrypted: false };
     const spec = { name, labels: {}, options: {}, ...flags };
@@ -104,7 +103,7 @@ describe("set-attachments", () => {
   });
 
   it("needs its command version", () => {
-    expect(attach(createCluster(), [request("a")])).to.match(/^newer-version/);
+    expect(attach(createClusterAt(version - 1), [request("a")])).to.match(/^newer-version/);
   });
 
   it("keeps the network until the container's node is removed", () => {

@@ -53,7 +53,6 @@ describe("bundles", () => {
   });
 
   it("stay while a service mounts them", () => {
-    bench.run({ kind: "raise-version", ...CURRENT });
     const base = running("site", "host");
     const mounts = [{ kind: "image", source: `bundle:web@${digest(1)}`, target: "/w" } as const];
     const spec = { ...base, task: { ...base.task, process: { ...base.task.process, mounts } } };
@@ -77,7 +76,6 @@ describe("bundles", () => {
         CURRENT,
       );
     };
-    bench.run({ kind: "raise-version", ...CURRENT });
     const names = () => bench.store.view.bundles.list().map(({ id }) => id);
     for (const name of ["both", "last", "old"]) bench.run(push(name, 1, { isTransient: true }));
     bench.run(push("own", 1));

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import type { Command } from "../command.ts";
 import { requiredCommandVersion } from "../command-version.ts";
 import { createStore } from "../store.ts";
-import { type Bench, createCluster, createService, serviceSpec } from "../testing.ts";
+import { type Bench, createClusterAt, createService, serviceSpec } from "../testing.ts";
 
 const digest = (n: number): string => `sha256:${String(n).repeat(64)}`;
 
@@ -38,13 +38,11 @@ describe("images in the store", () => {
   };
   const names = () => bench.store.view.images.list().map((image) => image.names);
   beforeEach(() => {
-    bench = createCluster();
-    bench.run({ kind: "raise-version", version: FEATURES.images });
+    bench = createClusterAt(FEATURES.images);
   });
 
   it("wait for every manager's upgrade, and older logs replay as they did", () => {
-    bench = createCluster();
-    bench.run({ kind: "raise-version", version: 2 });
+    bench = createClusterAt(2);
     expect(apply(put(1, []))).to.equal("newer-version");
     expect(requiredCommandVersion(put(1, []))).to.equal(3);
     expect(requiredCommandVersion(run(1, { platforms: ["linux/amd64"] }))).to.equal(3);

@@ -8,6 +8,7 @@ import {
   assign,
   type Bench,
   createCluster,
+  createClusterAt,
   createService,
   fillSlots,
   report,
@@ -60,7 +61,7 @@ describe("networks", () => {
   });
 
   it("with IPv6 get an IPv6 subnet, once every manager supports that", () => {
-    const bench = createCluster();
+    const bench = createClusterAt(1);
     const request = (name: string, version: number, more: object = {}) => {
       const flags = { internal: false, attachable: false, encrypted: false, ipv6: true } as const;
       const spec = { name, labels: {}, options: {}, ...flags, ...more };

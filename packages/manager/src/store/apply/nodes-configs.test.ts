@@ -1,6 +1,7 @@
 import { configId, nodeId, serviceId, taskId } from "@skein/common/ids";
 import { expect } from "chai";
 import type { Command } from "../command.ts";
+import { COMMAND_VERSION } from "../command-version.ts";
 import {
   assign,
   type Bench,
@@ -27,7 +28,10 @@ describe("init-cluster", () => {
       /^no-cluster: This node is not a swarm manager/,
     );
     expect(bench.say(initCluster())).to.equal("accepted");
-    expect(bench.store.view.cluster).to.deep.include({ clusterVersion: 1, version: 2 });
+    expect(bench.store.view.cluster).to.deep.include({
+      clusterVersion: COMMAND_VERSION,
+      version: 2,
+    });
     expect(node(bench, "m1")).to.deep.include({
       manager: { raftId: "r1", address: "127.0.1.1:2377" },
       spec: { name: "manager-1", labels: {}, role: "manager", availability: "drain" },

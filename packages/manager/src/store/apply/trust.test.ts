@@ -1,10 +1,10 @@
 import { nodeId } from "@skein/common/ids";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import { expect } from "chai";
-import { versionToPropose } from "../../replication/encode-command.ts";
 import type { Command } from "../command.ts";
+import { requiredCommandVersion } from "../command-version.ts";
 import { createStore } from "../store.ts";
-import { createBench, createCluster, joinNode } from "../testing.ts";
+import { createBench, createCluster, createClusterAt, joinNode } from "../testing.ts";
 
 const sealed = { key: "k1", box: new Uint8Array([1, 2, 3]) };
 const trust: ClusterTrust = {
@@ -44,10 +44,9 @@ describe("the cluster's trust in the store", () => {
   });
 
   it("takes publish addresses from version 6, and keeps them in other updates", () => {
-    const { say, run, store } = createCluster();
+    const { say, store } = createClusterAt(6);
     const publish = { ...setTrust(0), publishAddresses: ["all"] };
-    expect([setTrust(0), publish].map(versionToPropose)).to.deep.equal([1, 6]);
-    run({ kind: "raise-version", version: 6 });
+    expect([setTrust(0), publish].map(requiredCommandVersion)).to.deep.equal([1, 6]);
     expect(store.view.cluster).not.to.have.property("publishAddresses");
     expect(say(publish, { version: 6 })).to.equal("accepted");
     expect(say(setTrust(store.view.index))).to.equal("accepted");
@@ -55,12 +54,11 @@ describe("the cluster's trust in the store", () => {
   });
 
   it("takes the subnet size and snapshot settings from version 6, and keeps them", () => {
-    const { say, run, store } = createCluster();
+    const { say, store } = createClusterAt(6);
     const settings = { subnetBits: 26, snapshots: { interval: 5000, trailingEntries: 1200 } };
     for (const [key, value] of Object.entries(settings)) {
-      expect(versionToPropose({ ...setTrust(0), [key]: value }), key).to.equal(6);
+      expect(requiredCommandVersion({ ...setTrust(0), [key]: value }), key).to.equal(6);
     }
-    run({ kind: "raise-version", version: 6 });
     expect(say({ ...setTrust(0), ...settings }, { version: 6 })).to.equal("accepted");
     expect(say(setTrust(store.view.index))).to.equal("accepted");
     expect(store.view.cluster).to.deep.include(settings);

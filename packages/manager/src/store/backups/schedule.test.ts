@@ -2,10 +2,8 @@ import { mergeClusterLabels } from "@skein/common/api/cluster-labels";
 import { must } from "@skein/common/assert";
 import { nodeId, secretId } from "@skein/common/ids";
 import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
-import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import fc from "fast-check";
-import { requireLabelFeatures } from "../../api/require-feature.ts";
 import { findBackupProblems } from "../../api/status/backup-problems.ts";
 import { trust } from "../random-trust.testing.ts";
 import { type Bench, createCluster } from "../testing.ts";
@@ -15,8 +13,6 @@ import {
   listExpiredBackups,
   parseBackupSettings,
 } from "./schedule.ts";
-
-const version = FEATURES.backups;
 
 const NIGHTLY = { "skein.backup.schedule": "0 3 * * *" };
 const at = (time: string): number => Date.parse(`2026-01-${time}:00Z`);
@@ -48,13 +44,8 @@ describe("the settings of scheduled backups", () => {
     fc.assert(property, { numRuns: 500 });
   });
 
-  it("need every manager's support, and survive an update that omits them", () => {
-    const old = must(createCluster().store.view.cluster, "a cluster");
-    expect(requireLabelFeatures(old, NIGHTLY, "cluster", "set")).to.have.nested.property(
-      "error.status",
-      501,
-    );
-    const cluster = { ...old, clusterVersion: version, labels: { ...NIGHTLY, team: "a" } };
+  it("survive an update that omits them", () => {
+    const cluster = { labels: { ...NIGHTLY, team: "a" } };
     expect(mergeClusterLabels(cluster.labels, {})).to.have.deep.property("value", NIGHTLY);
   });
 
@@ -108,7 +99,6 @@ describe("a scheduled backup", () => {
 describe("the problems of scheduled backups", () => {
   function schedule(): Bench {
     const bench = createCluster();
-    bench.run({ kind: "raise-version", version });
     const settings = { specIndex: 0, labels: NIGHTLY, taskHistoryLimit: 5 };
     bench.run({ kind: "set-trust", ...settings, trust: trust(1) });
     return bench;
@@ -124,7 +114,7 @@ describe("the problems of scheduled backups", () => {
     const spec = { name: BACKUP_PASSPHRASE_SECRET, labels: {}, data };
     bench.run({ kind: "create-secret", secretId: secretId("s"), spec });
     const after = (report: BackupReport) => {
-      bench.run({ kind: "report-backup", nodeId: nodeId("m1"), report }, { version });
+      bench.run({ kind: "report-backup", nodeId: nodeId("m1"), report });
       return findBackupProblems(bench.store.view);
     };
     expect(after({ settings: "", error: "no room" })[0]).to.include({
