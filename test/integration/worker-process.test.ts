@@ -124,7 +124,14 @@ class Bench {
     if (message.kind === "hello") {
       for (const { taskId, status } of message.tasks) this.statuses.set(taskId, status);
       const session = sessionId(this.random.id());
-      this.send({ kind: "welcome", version: 1, session, heartbeatMs: 1000, managers: [] });
+      this.send({
+        kind: "welcome",
+        version: 1,
+        session,
+        heartbeatMs: 1000,
+        managers: [],
+        index: 0,
+      });
       this.assign(this.tasks);
     }
     if (message.kind === "status") {

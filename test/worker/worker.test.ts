@@ -222,7 +222,7 @@ class World {
 
   welcome(): void {
     const session = sessionId("s1");
-    this.say({ kind: "welcome", version: 1, session, heartbeatMs: 1000, managers: [] });
+    this.say({ kind: "welcome", version: 1, session, heartbeatMs: 1000, managers: [], index: 0 });
   }
 
   assign(...tasks: readonly ReturnType<typeof assignment>[]): void {
@@ -319,6 +319,13 @@ describe("a worker", () => {
     world.link?.send(Uint8Array.of(1, 2, 3));
     world.run(500);
     expect(world.counted).to.include("skein_frames_refused_total");
+    expect(world.said()).to.deep.equal(["hello", "hello"]);
+  });
+
+  it("begins no session with a leader below the version floor", () => {
+    const session = sessionId("s1");
+    world.say({ kind: "welcome", version: 1, session, heartbeatMs: 1000, managers: [] });
+    world.run(1500);
     expect(world.said()).to.deep.equal(["hello", "hello"]);
   });
 

@@ -265,7 +265,7 @@ export const toWorkerSchema = variant("kind", [
     session: id<SessionId>(),
     heartbeatMs: count,
     managers: strings,
-    /** The store's index. Leaders up to 0.15.0 do not send it. */
+    /** The store's index. A worker refuses a leader without it, which is below the floor. */
     index: v.exactOptional(count),
     /** How many attachments the store has for the node. Absent if the leader supports none. */
     attachments: v.exactOptional(count),

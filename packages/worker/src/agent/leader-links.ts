@@ -5,6 +5,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, Network } from "@skein/common/io/network";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
+import { OLD_CLUSTER_STEPS, PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
@@ -181,6 +182,7 @@ export class LeaderLinks {
       if (value.kind === "attached" || value.kind === "network-found") {
         return this.#deps.attachments?.received(value);
       }
+      if (value.kind === "welcome" && value.index === undefined) return this.#refuseLeader(entry);
       if (value.kind === "welcome") this.#welcomed(entry, value);
       const joined = entry.parts.join(value);
       if (joined?.kind === "welcome" || joined?.kind === "managers") {
@@ -192,6 +194,13 @@ export class LeaderLinks {
     this.#deps.metrics.count("skein_frames_refused_total", 1, { path: "/dispatch" });
     this.#deps.log.write("warn", "refused a message", { reason: message.error.reason });
     entry.link?.close(formatLinkRejection(`malformed message: ${message.error.reason}`));
+  }
+
+  /** For a leader below the version floor, which a new machine may have joined. */
+  #refuseLeader({ link }: Entry): void {
+    const reason = `this node needs a leader of Skein ${PREVIOUS_RELEASE} or later`;
+    this.#deps.log.write("error", "leader refused", { reason, remedy: OLD_CLUSTER_STEPS });
+    link?.close(formatLinkRejection(reason));
   }
 }
 

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { SELF_NODE_ID } from "@skein/common/api/machine-info";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { Installation, InstallSettings } from "@skein/common/system/install/installation";
@@ -184,7 +185,8 @@ async function waitForLeader(api: ApiClient, skein: string): Promise<void> {
   if (await pollUntil(() => hasLeader(api), options)) return;
   throw new Error(
     "the node runs, but has no contact with the leader\n" +
-      "Check that most managers run, and that no firewall blocks their ports. " +
+      `Check that most managers run, with Skein ${PREVIOUS_RELEASE} or later, ` +
+      "and that no firewall blocks their ports. " +
       "If they have a new address, use the line from skein swarm join-token worker. " +
       `If the node was removed from the cluster, run: ${skein} leave`,
   );
