@@ -3,7 +3,7 @@
  * with a peer that was measured in the same run.
  */
 import { chooseBenchOptions } from "./bench/benchmark.ts";
-import { publishBenchmarks, writeBenchmarksPage } from "./bench/publish.ts";
+import { publishBenchmarks, writeBenchmarkPages } from "./bench/publish.ts";
 import { BENCHMARKS } from "./bench/registry.ts";
 import { listMissingRequirements } from "./bench/requirements.ts";
 import { runBenchmark } from "./bench/runner.ts";
@@ -11,7 +11,7 @@ import { runBenchmark } from "./bench/runner.ts";
 const USAGE = `Usage:
   npm run bench -- NAME [ROUNDS] [--short]  Print one JSON object per result
   npm run bench -- publish [NAME...]        Measure and write the benchmarks page
-  npm run bench -- render                   Write the page from the saved results
+  npm run bench -- render                   Write the page and the README's figures again
 
 Benchmarks:
 ${Object.entries(BENCHMARKS)
@@ -35,7 +35,7 @@ async function main(args: readonly string[]): Promise<readonly string[]> {
   }
   if (args[0] === "publish") return publishBenchmarks(args.slice(1), interrupt.signal);
   if (args[0] === "render") {
-    writeBenchmarksPage();
+    writeBenchmarkPages();
     return [];
   }
   const [name = "", ...rest] = args.filter((word) => word !== "--short");

@@ -2,8 +2,9 @@ import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import type { Benchmarks } from "./benchmark.ts";
 import { renderBenchmarksPage } from "./page.ts";
-import { BENCHMARKS_PAGE_PATH, renderSavedRun } from "./publish.ts";
+import { renderSavedRun } from "./publish.ts";
 import type { BenchRecord } from "./published-run.ts";
+import { type ReadmeRow, updateReadmeTable } from "./readme-table.ts";
 import { BENCHMARKS } from "./registry.ts";
 import { summarizeSamples } from "./report.ts";
 import { SUMMARY_ROWS } from "./summary.ts";
@@ -75,13 +76,57 @@ describe("the benchmarks page", () => {
     expect(page).to.include("| Skein | 1.0 (a); 1.1 (b) |");
   });
 
-  it("is what `npm run bench -- render` writes", () => {
-    expect(readFileSync(BENCHMARKS_PAGE_PATH, "utf8")).to.equal(renderSavedRun());
+  it("is what `npm run bench -- render` writes, as are the README's figures", () => {
+    const pages = renderSavedRun();
+    expect([...pages.keys()]).to.deep.equal(["docs/reference/benchmarks.md", "README.md"]);
+    for (const [path, text] of pages) expect(readFileSync(path, "utf8"), path).to.equal(text);
   });
 
   it("publishes each benchmark or gives its purpose", () => {
     const unexplained = Object.values(BENCHMARKS).filter(({ page, purpose }) => !page && !purpose);
     expect(unexplained).to.deep.equal([]);
     expect(SUMMARY_ROWS.filter(({ bench }) => !BENCHMARKS[bench]?.page)).to.deep.equal([]);
+  });
+});
+
+describe("the README's figures", () => {
+  const readme = "Before\n\n| Measurement | Old |\n|---|---|\n| a | 1 |\n\nAfter\n";
+  const row: ReadmeRow = {
+    label: "Kill",
+    bench: "a",
+    case: ABOUT.case,
+    peers: ["Swarm", "etcd"],
+    scale: "tenthsOfSeconds",
+  };
+  const render = (ours: number, better: "lower" | "higher" = "lower"): string => {
+    const results = [
+      summarizeSamples({ ...ABOUT, better }, [ours], { name: "etcd 3.4.23", values: [2000] }),
+      summarizeSamples({ ...ABOUT, better }, [ours], { name: "Swarm", values: [400] }),
+    ];
+    return updateReadmeTable(readme, { a: { ...RECORD, results } }, [row]);
+  };
+
+  it("replace the table, and leave the text around it", () => {
+    expect(render(240).split("\n")).to.deep.equal([
+      "Before",
+      "",
+      "| Measurement | Skein | Compared with | Skein is |",
+      "|---|---|---|---|",
+      "| Kill | 0.2 s | Swarm 0.4 s, etcd 2.0 s | Faster |",
+      "",
+      "After",
+      "",
+    ]);
+  });
+
+  it("say which systems are better", () => {
+    expect(render(500)).to.include("| **Slower** than Swarm |");
+    expect(render(500, "higher")).to.include("| **Slower** than etcd |");
+    expect(render(3000)).to.include("| **Slower** |");
+  });
+
+  it("are not written without a result or a table", () => {
+    expect(() => updateReadmeTable(readme, {}, [row])).to.throw("a has no result");
+    expect(() => updateReadmeTable("", { a: RECORD }, [row])).to.throw("no table");
   });
 });

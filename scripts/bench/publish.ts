@@ -7,12 +7,14 @@ import { readCpuSnapshot } from "./busy.ts";
 import { canUseNamespaces } from "./isolation.ts";
 import { renderBenchmarksPage } from "./page.ts";
 import { type BenchSetup, measureForPage, type PublishedRun } from "./published-run.ts";
+import { README_ROWS, updateReadmeTable } from "./readme-table.ts";
 import { BENCHMARKS } from "./registry.ts";
 import { type BenchProgram, listMissingRequirements, readProgramVersion } from "./requirements.ts";
 import { runBenchmark } from "./runner.ts";
 import { SUMMARY_ROWS } from "./summary.ts";
 
-export const BENCHMARKS_PAGE_PATH = "docs/reference/benchmarks.md";
+const BENCHMARKS_PAGE_PATH = "docs/reference/benchmarks.md";
+const README_PATH = "README.md";
 const RESULTS_PATH = "docs/reference/benchmarks.json";
 /** A benchmark that hangs must not hold up the others. */
 const BENCHMARK_MS_MAX = 1_200_000;
@@ -54,19 +56,26 @@ export async function publishBenchmarks(
       open.delete(name);
     },
   });
-  writeBenchmarksPage();
+  writeBenchmarkPages();
   if (open.size === 0) return [];
   const command = ["npm run bench -- publish", ...open].join(" ");
   return [refusal ?? [], `Some results are old. On a quiet machine, run: ${command}`].flat();
 }
 
-export function writeBenchmarksPage(): void {
-  writeFileSync(BENCHMARKS_PAGE_PATH, renderSavedRun());
-  console.error(`Wrote ${BENCHMARKS_PAGE_PATH}`);
+export function writeBenchmarkPages(): void {
+  for (const [path, text] of renderSavedRun()) {
+    writeFileSync(path, text);
+    console.error(`Wrote ${path}`);
+  }
 }
 
-export function renderSavedRun(): string {
-  return renderBenchmarksPage(BENCHMARKS, readSavedRun(), SUMMARY_ROWS);
+/** Returns the text that each page should have, by its path. */
+export function renderSavedRun(): ReadonlyMap<string, string> {
+  const run = readSavedRun();
+  return new Map([
+    [BENCHMARKS_PAGE_PATH, renderBenchmarksPage(BENCHMARKS, run, SUMMARY_ROWS)],
+    [README_PATH, updateReadmeTable(readFileSync(README_PATH, "utf8"), run, README_ROWS)],
+  ]);
 }
 
 function readSavedRun(): PublishedRun {
