@@ -1,6 +1,6 @@
 /** Checks the manual against the code. test/cli/full/manual.test.ts runs its examples. */
 import { existsSync, readFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { HELP_FOOTER } from "@skein/cli/commands/help/first-help";
 import { GUESSES } from "@skein/cli/commands/help/guesses";
 import { createProgram } from "@skein/cli/program";
@@ -38,6 +38,8 @@ const RELEASED_ADDRESSES = [
   "docs/guides/postgres-ha.md",
   "docs/operations/one-server.md",
 ];
+
+const SCREEN_LINES_MAX = 40;
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
@@ -93,6 +95,27 @@ describe("the manual", () => {
     );
     expect(paths).not.to.deep.equal([]);
     expect(paths.filter((path) => !existsSync(path))).to.deep.equal([]);
+  });
+
+  it("has a README of one screen for each package, whose paths exist", () => {
+    const folders = findFiles("packages/*/package.json").map(dirname);
+    expect(folders).to.include("packages/raft");
+    for (const folder of folders) {
+      const readme = read(join(folder, "README.md"));
+      expect(readme.split("\n").length, folder).to.be.at.most(SCREEN_LINES_MAX);
+      expect(readme, folder).to.match(/^\*\*Read \[`src\/.*first/m);
+      expect(readme, folder).to.include("\n## Entry points\n");
+      const paths = readme.match(/(?<=`)(?:src|bin|preload)\/[^`]*(?=`)/g) ?? [];
+      const missing = paths.filter((path) => !existsSync(join(folder, path)));
+      expect(missing, folder).to.deep.equal([]);
+    }
+  });
+
+  it("names only source files that exist where it explains the architecture", () => {
+    const text = read("README.md") + read("docs/internals/architecture.md");
+    const paths = text.match(/(?<=`)[a-z]+\/src\/[\w/.-]+(?=`)/g) ?? [];
+    expect(paths).to.include("raft/src/election.ts");
+    expect(paths.filter((path) => !existsSync(join("packages", path)))).to.deep.equal([]);
   });
 
   it("lists every page in its index", () => {
