@@ -3,7 +3,9 @@ import { once } from "node:events";
 import http, { type RequestListener } from "node:http";
 import https from "node:https";
 import net, { type AddressInfo, type Socket } from "node:net";
+import { constants } from "node:os";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { clusterId, nodeId } from "@skein/common/ids";
 import { fetchText, sendOutbound } from "@skein/common/system/outbound/client";
@@ -16,6 +18,14 @@ import { until } from "../support/wait.ts";
 
 const PATIENT = { timeoutMs: 60_000 };
 const HASTY = { timeoutMs: 100 };
+
+type ErrorCode = keyof typeof constants.errno;
+
+interface Attempt {
+  /** Lets the attempt reach this local port. */
+  connectTo(port: number): void;
+  isOpen(): boolean;
+}
 
 describe("the outbound client", () => {
   const cleanups: (() => unknown)[] = [];
@@ -67,15 +77,26 @@ describe("the outbound client", () => {
     cleanups.push(() => Reflect.set(owner, name, before));
   }
 
-  /** Gives every name these addresses. No attempt connects until the test says so. */
-  function holdAttempts(...addresses: string[]): Map<string, Socket> {
-    const attempts = new Map<string, Socket>();
+  /** Gives every name these addresses. An attempt fails with `codes`, or waits for the test. */
+  async function holdAttempts(addresses: string[], codes: Record<string, ErrorCode> = {}) {
     const found = addresses.map((address) => ({ address, family: net.isIP(address) }));
+    const probe = net.createServer();
+    await listen(probe);
+    const tcp = Object.getPrototypeOf(Reflect.get(probe, "_handle"));
+    const { connect } = tcp;
+    const attempts = new Map<string, Attempt>();
+    function hold(this: { hasRef(): unknown }, request: unknown, address: string): number {
+      attempts.set(address, {
+        connectTo: (port) => connect.call(this, request, "127.0.0.1", port),
+        isOpen: () => this.hasRef() === true,
+      });
+      const code = codes[address];
+      return code === undefined ? 0 : -constants.errno[code];
+    }
+    replace(tcp, "connect", hold);
+    replace(tcp, "connect6", hold);
     replace(dns, "lookup", (_: string, __: unknown, done: (...args: unknown[]) => void) =>
-      done(null, found),
-    );
-    replace(net, "connect", ({ host }: { host: string }) =>
-      attempts.set(host, new net.Socket()).get(host),
+      setImmediate(done, null, found),
     );
     return attempts;
   }
@@ -127,35 +148,32 @@ describe("the outbound client", () => {
   });
 
   describe("with several addresses", () => {
-    for (const winner of ["192.0.2.1", "192.0.2.2"]) {
-      it(`keeps every attempt until one connects (${winner})`, async () => {
-        const port = await serve();
-        const attempts = holdAttempts("192.0.2.1", "192.0.2.2", "2001:db8::1");
-        const response = fetchText(new URL(`http://far.test:${port}`), PATIENT);
-        await until(60_000, "three attempts", () => attempts.size === 3);
-        expect([...attempts.keys()]).to.deep.equal(["192.0.2.1", "2001:db8::1", "192.0.2.2"]);
-        expect([...attempts.values()].filter((socket) => socket.destroyed)).to.have.length(0);
-        attempts.get(winner)?.connect(port, "127.0.0.1");
-        expect((await response).status).to.equal(200);
-        attempts.delete(winner);
-        expect([...attempts.values()].filter((socket) => socket.destroyed)).to.have.length(2);
-      });
-    }
+    it("waits long enough for a far address, and then tries the next", async () => {
+      const port = await serve();
+      const attempts = await holdAttempts(["2001:db8::1", "192.0.2.1"]);
+      const startedAt = performance.now();
+      const response = fetchText(new URL(`http://far.test:${port}`), PATIENT);
+      const second = await until(60_000, "a second attempt", () => attempts.get("192.0.2.1"));
+      expect(performance.now() - startedAt).to.be.above(1500);
+      second.connectTo(port);
+      expect((await response).status).to.equal(200);
+      expect(attempts.get("2001:db8::1")?.isOpen()).to.equal(false);
+    });
+
+    it("tries no further address after the deadline", async () => {
+      const attempts = await holdAttempts(["192.0.2.1", "192.0.2.2"]);
+      const failure = await failureOf(fetchText(new URL("http://far.test"), HASTY));
+      expect(failure.code).to.equal("ETIMEDOUT");
+      await sleep(2200);
+      expect(attempts.has("192.0.2.2")).to.equal(false);
+    });
 
     it("reports every failure, with the code of the address that has a route", async () => {
-      const attempts = holdAttempts("2001:db8::1", "192.0.2.1");
-      const failure = failureOf(fetchText(new URL("http://far.test"), PATIENT));
-      for (const [address, code] of [
-        ["2001:db8::1", "ENETUNREACH"],
-        ["192.0.2.1", "ECONNREFUSED"],
-      ] as const) {
-        const socket = await until(60_000, address, () => attempts.get(address));
-        socket.destroy(Object.assign(new Error(code), { code }));
-      }
-      expect(await failure).to.include({
-        code: "ECONNREFUSED",
-        message: "ENETUNREACH, ECONNREFUSED",
-      });
+      const codes = { "2001:db8::1": "ENETUNREACH", "192.0.2.1": "ECONNREFUSED" } as const;
+      await holdAttempts(Object.keys(codes), codes);
+      const { code, message } = await failureOf(fetchText(new URL("http://far.test"), PATIENT));
+      expect(code).to.equal("ECONNREFUSED");
+      expect(message).to.match(/ENETUNREACH 2001:db8::1.*, connect ECONNREFUSED 192.0.2.1/);
     });
   });
 
@@ -169,9 +187,9 @@ describe("the outbound client", () => {
       });
 
     it("for the lookup and for connecting", async () => {
-      const attempts = holdAttempts("192.0.2.1");
+      const attempts = await holdAttempts(["192.0.2.1"]);
       await expectTimeout(sendOutbound(new URL("http://far.test"), HASTY));
-      expect(attempts.get("192.0.2.1")?.destroyed).to.equal(true);
+      await until(60_000, "it is closed", () => attempts.get("192.0.2.1")?.isOpen() === false);
       replace(dns, "lookup", () => undefined);
       await expectTimeout(sendOutbound(new URL("http://far.test"), HASTY));
     });

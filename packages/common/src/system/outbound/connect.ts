@@ -1,77 +1,44 @@
 /** Opens a connection to an outside host: directly, to a proxy, or through a proxy's tunnel. */
-import dns, { type LookupAddress } from "node:dns";
 import { once } from "node:events";
 import http from "node:http";
 import net, { type Socket } from "node:net";
 import tls from "node:tls";
 import { getUrlEndpoint, type HttpProxy, ProxyError } from "./proxy.ts";
 
-/** Time until a host's next address is tried as well (RFC 8305, 5). */
-const NEXT_ADDRESS_MS = 250;
-/** Addresses of one host that are tried. */
-const ADDRESSES_MAX = 16;
+/**
+ * Node.js gives up an address after this time, unless it is the host's last. Its default of 250 ms
+ * never reaches a far host. An address that drops packets costs this wait.
+ */
+const ADDRESS_TIMEOUT_MS = 2000;
 /** This machine has no route for the address's family. Another address's error says more. */
 const NO_ROUTE_CODES = new Set(["ENETUNREACH", "EADDRNOTAVAIL", "EAFNOSUPPORT"]);
 
-/**
- * Happy Eyeballs (RFC 8305): attempts overlap, and the first to connect wins. Node.js ends an
- * attempt when it starts the next, so it never reaches a host that is more than 250 ms away.
- */
-export function connectToHost(
+/** Tries the host's addresses one after another, with IPv6 and IPv4 in turn. */
+export async function connectToHost(
   { host, port }: { readonly host: string; readonly port: number },
   signal: AbortSignal,
 ): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    signal.throwIfAborted();
-    const attempts = new Set<Socket>();
-    const errors: NodeJS.ErrnoException[] = [];
-    let timer: NodeJS.Timeout | undefined;
-    const stop = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", abort);
-      for (const socket of attempts) socket.destroy();
-    };
-    const fail = (error: unknown): void => {
-      stop();
-      reject(error);
-    };
-    const abort = (): void => fail(signal.reason);
-    const tryNext = (queue: string[]): void => {
-      clearTimeout(timer);
-      const address = queue.shift();
-      if (address === undefined) {
-        if (attempts.size === 0) fail(joinErrors(errors));
-        return;
-      }
-      const socket = net.connect({ host: address, port, noDelay: true });
-      attempts.add(socket);
-      socket.on("error", (error) => {
-        if (!attempts.delete(socket)) return;
-        errors.push(error);
-        tryNext(queue);
-      });
-      socket.once("connect", () => {
-        attempts.delete(socket);
-        stop();
-        resolve(socket);
-      });
-      timer = setTimeout(tryNext, NEXT_ADDRESS_MS, queue);
-    };
-    signal.addEventListener("abort", abort);
-    dns.lookup(host, { all: true, hints: dns.ADDRCONFIG }, (error, found) => {
-      if (error !== null) fail(error);
-      else if (!signal.aborted) tryNext(alternateFamilies(found).slice(0, ADDRESSES_MAX));
-    });
+  signal.throwIfAborted();
+  const socket = net.connect({
+    host,
+    port,
+    noDelay: true,
+    autoSelectFamily: true,
+    autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
   });
+  // An error may come before the caller listens, and must not end the process.
+  socket.on("error", () => undefined);
+  try {
+    await once(socket, "connect", { signal });
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    if (signal.aborted) throw signal.reason;
+    throw error instanceof AggregateError ? joinErrors(error.errors) : error;
+  }
 }
 
-function alternateFamilies(found: readonly LookupAddress[]): string[] {
-  const first = found.filter(({ family }) => family === found[0]?.family);
-  const second = found.filter(({ family }) => family !== found[0]?.family);
-  const mixed = found.flatMap((_, index) => [first[index], second[index]]);
-  return [...new Set(mixed.flatMap((entry) => entry?.address ?? []))];
-}
-
+/** The error of Node.js has no message, and the code of the first address. */
 function joinErrors(errors: readonly NodeJS.ErrnoException[]): Error {
   const { code } = errors.find((error) => !NO_ROUTE_CODES.has(error.code ?? "")) ?? errors[0] ?? {};
   const message = errors.map((error) => error.message).join(", ");
