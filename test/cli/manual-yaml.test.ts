@@ -116,7 +116,7 @@ describe("the manual's YAML blocks", function () {
     // test/production/daily-work.test.ts runs the workflow, and test/real-programs Prometheus.
     if (document.has("jobs") || document.has("scrape_configs")) return;
     if (document.has("question"))
-      return void expect(parseExperiment(text)).to.include({ ok: true });
+      return void expect(parseExperiment(Buffer.from(text))).to.include({ ok: true });
     if (file?.startsWith("examples/")) return plan(resolve(file));
 
     if (file === undefined) {

@@ -3,17 +3,13 @@ import * as fc from "fast-check";
 import { decodeText } from "./decode-text.ts";
 
 const TEXT = "name: Käse\r\n# 🧀\n";
-const little = Buffer.from(TEXT, "utf16le");
-const big = Buffer.from(little).swap16();
 
 describe("text files as people save them", () => {
   const read: readonly (readonly [string, Uint8Array])[] = [
     ["UTF-8", Buffer.from(TEXT)],
     ["UTF-8 with a byte order mark", Buffer.from(`\uFEFF${TEXT}`)],
     ["UTF-16, as Windows PowerShell 5 writes it", Buffer.from(`\uFEFF${TEXT}`, "utf16le")],
-    ["UTF-16 without a mark", little],
     ["UTF-16 with the larger byte first", Buffer.from(`\uFEFF${TEXT}`, "utf16le").swap16()],
-    ["the same without a mark", big],
   ];
   for (const [name, bytes] of read) {
     it(`reads ${name}`, () => expect(decodeText(bytes)).to.deep.equal({ ok: true, value: TEXT }));
@@ -25,14 +21,20 @@ describe("text files as people save them", () => {
   });
 
   const refused: readonly (readonly [string, Uint8Array, RegExp])[] = [
-    ["Latin-1", Buffer.from("a: 1\nb: Käse\n", "latin1"), /^is not UTF-8 in line 2 .*Latin-1/],
+    ["Latin-1", Buffer.from("a: 1\nb: Käse\n", "latin1"), /^is not UTF-8 .*Latin-1/],
     ["half a character of UTF-16", Buffer.from([0xff, 0xfe, 0x61]), /^is damaged UTF-16: save it/],
-    ["UTF-32", Buffer.from([0x61, 0, 0, 0, 0x62, 0, 0, 0]), /^is UTF-32: save it as UTF-8/],
+    ["UTF-16 without a mark", Buffer.from("a: 1", "utf16le"), /^has a zero character .*UTF-16/],
+    ["the same with the larger byte first", Buffer.from("a: 1", "utf16le").swap16(), /^has a zero/],
+    ["the same with an umlaut", Buffer.from(TEXT, "utf16le"), /^is not UTF-8/],
+    ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /^has a zero character/],
+    ["a zero in UTF-8", Buffer.from("a: 1\n\0"), /^has a zero character .*binary/],
   ];
   for (const [name, bytes, reason] of refused) {
-    it(`refuses ${name} by name`, () => {
+    it(`refuses ${name}, with the cause and the remedy`, () => {
       const done = decodeText(bytes);
-      expect(done.ok ? "" : done.error).to.match(reason);
+      expect(done.ok ? "" : done.error)
+        .to.match(reason)
+        .and.match(/: save it as UTF-8$/);
     });
   }
 

@@ -37,7 +37,7 @@ YAML tags \`!reset\` and \`!override\`, anchors, \`<<\` and every form of
   \`.env\`. Other variables of Docker Compose have no effect, and get a warning.
 - Several files, \`include\`, \`extends\` and the documents of one file merge key by key as in
   Docker Compose.
-- UTF-8 and UTF-16 are read, other encodings are rejected.
+- UTF-8 is read, and UTF-16 with a byte order mark. Other encodings are rejected.
 - \`skein stack config\` shows what would be deployed. It needs no cluster and reports errors
   in keys and values with file and line. \`skein stack deploy --plan\` finds the rest, such
   as labels \`skein.…\`, schedules, subnets, images and ports that are in use.

@@ -155,8 +155,8 @@ export interface DashboardCalls {
   readonly gossip: Call<unknown, MembershipViews>;
   readonly flows: Call<ServiceParams, readonly TrafficFlow[]>;
   readonly vitals: Call<NodeParams, NodeMetrics>;
-  /** Reads the text of a teacher's file. */
-  readonly experiment: Call<{ readonly text: string }, Experiment>;
+  /** Reads a teacher's file. */
+  readonly experiment: Call<{ readonly name: string; readonly base64: string }, Experiment>;
   readonly kill: Call<NodeParams, EquivalentCommand>;
   readonly start: Call<NodeParams, EquivalentCommand>;
   readonly freeze: Call<NodeParams, EquivalentCommand>;

@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, isAbsolute, join } from "node:path";
+import { decodeText } from "@skein/common/decode-text";
 import { errorMessage } from "@skein/common/error-message";
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeWith, shortText, strings } from "@skein/common/schema";
@@ -106,12 +107,18 @@ export function loadTlsEndpoints(host: string, given = ""): Result<TcpEndpoint[]
   }
   const others = (readContext(directory)?.hosts ?? []).filter((other) => other !== host);
   try {
-    const read = (kind: string): string => readFileSync(join(directory, `${kind}.pem`), "utf8");
+    const read = (kind: string): string => readPemFile(join(directory, `${kind}.pem`));
     const files = { ca: read("ca"), cert: read("cert"), key: read("key") };
     return ok([host, ...others].map((address) => ({ ...splitHost(address), ...files })));
   } catch (error) {
     return fail(`failed to read the client certificate for tcp://${host}: ${errorMessage(error)}`);
   }
+}
+
+function readPemFile(path: string): string {
+  const text = decodeText(readFileSync(path));
+  if (!text.ok) throw new Error(`${path} ${text.error}`);
+  return text.value;
 }
 
 function splitHost(host: string): Pick<TcpEndpoint, "host" | "port"> {

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { stringify } from "yaml";
 import { parseExperiment } from "./experiment-file.ts";
 
+const parse = (text: string) => parseExperiment(Buffer.from(text));
 const withStep = (step: string): string => `question: Q\nlesson: L\nsteps:\n  - ${step}\n`;
 
 describe("a teacher's experiment file", () => {
@@ -12,14 +13,22 @@ describe("a teacher's experiment file", () => {
       const steps = experiment.steps.map((step) => {
         return "predict" in step ? { ...step, right: step.choices[step.right] } : step;
       });
-      const read = parseExperiment(stringify({ ...experiment, steps }));
+      const read = parse(stringify({ ...experiment, steps }));
       expect(read).to.deep.equal({ ok: true, value: { ...experiment, name: "file" } });
     }
   });
 
   it("takes numbers as choices", () => {
-    const read = parseExperiment(withStep("{ predict: P, choices: [1, 2], right: 2, because: B }"));
+    const read = parse(withStep("{ predict: P, choices: [1, 2], right: 2, because: B }"));
     expect(read).to.have.nested.property("value.steps[0].right", 1);
+  });
+
+  it("may be UTF-16 with a byte order mark, but not Latin-1", () => {
+    const text = withStep("{ predict: Käse, choices: [1, 2], right: 2, because: B }");
+    const read = parseExperiment(Buffer.from(`\ufeff${text}`, "utf16le"));
+    expect(read).to.have.nested.property("value.steps[0].predict", "Käse");
+    const refused = parseExperiment(Buffer.from(text, "latin1"));
+    expect(refused).to.have.property("error").that.includes("it is not UTF-8");
   });
 
   const invalidFiles: readonly (readonly [string, RegExp])[] = [
@@ -35,13 +44,13 @@ describe("a teacher's experiment file", () => {
   ];
   for (const [text, reason] of invalidFiles) {
     it(`is refused with ${reason}`, () => {
-      expect(parseExperiment(text)).to.have.property("error").that.matches(reason);
+      expect(parse(text)).to.have.property("error").that.matches(reason);
     });
   }
 
   it("is refused with a reason for any invalid step", () => {
     const rejects = fc.property(fc.oneof(fc.json(), fc.string()), (step) => {
-      expect(parseExperiment(withStep(step)))
+      expect(parse(withStep(step)))
         .to.have.property("error")
         .that.matches(/\w/);
     });

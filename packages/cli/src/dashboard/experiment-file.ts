@@ -1,4 +1,5 @@
 /** A teacher's experiment, from YAML or JSON. It is data: it can name no program and no address. */
+import { decodeText } from "@skein/common/decode-text";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count, decodeWith } from "@skein/common/schema";
 import {
@@ -75,11 +76,13 @@ const fileSchema = fields({
   lesson: nonEmptyText,
 });
 
-export function parseExperiment(text: string): Result<Experiment, string> {
-  if (Buffer.byteLength(text) > EXPERIMENT_BYTES_MAX) {
+export function parseExperiment(bytes: Uint8Array): Result<Experiment, string> {
+  if (bytes.length > EXPERIMENT_BYTES_MAX) {
     return fail(`it is longer than ${EXPERIMENT_BYTES_MAX} bytes\nSplit it into several files.`);
   }
-  const tree = parseYamlTree(text);
+  const text = decodeText(bytes);
+  if (!text.ok) return fail(`it ${text.error}`);
+  const tree = parseYamlTree(text.value);
   if (!tree.ok) return tree;
   const file = decodeWith(fileSchema, tree.value);
   if (file.ok) return ok({ name: "file", ...file.value });

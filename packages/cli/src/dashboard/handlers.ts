@@ -162,7 +162,8 @@ const HANDLERS: Handlers = {
   flows: async ({ service }, { watch }) => watch.flows(service),
   vitals: ({ node }, { watch }) =>
     fetchNodeMetrics(watch.node(node), getNodeName(watch.state(), node)),
-  experiment: async ({ text }) => orFail(parseExperiment(text), "read the experiment"),
+  experiment: async ({ name, base64 }) =>
+    orFail(parseExperiment(Buffer.from(base64, "base64")), `read experiment ${name}`),
 };
 
 export function handleDashboardCall(

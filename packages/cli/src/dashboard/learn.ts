@@ -1,7 +1,7 @@
 /** `skein learn`: the page's experiments in a terminal, on the same model of the cluster. */
 import { createReadStream } from "node:fs";
 import { createInterface } from "node:readline";
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { EXPERIMENT_BYTES_MAX, type Experiment } from "@skein/dashboard/experiment";
 import { EXPERIMENTS } from "@skein/dashboard/experiments/index";
 import { listRecoveryActions } from "@skein/dashboard/model/actions";
@@ -58,11 +58,13 @@ async function loadExperiment(name: string): Promise<Experiment> {
   if (known !== undefined) return known;
   const what = `read experiment ${name}`;
   // One byte more than is allowed shows that the file is too long.
-  const read = await text(createReadStream(name, { end: EXPERIMENT_BYTES_MAX })).catch((error) => {
-    const cause = formatSystemError(error);
-    const reason = `it is not a built-in experiment or a readable file (${cause})`;
-    throw new CommandError(`Cannot ${what}: ${reason}\nRun: skein learn`);
-  });
+  const read = await buffer(createReadStream(name, { end: EXPERIMENT_BYTES_MAX })).catch(
+    (error) => {
+      const cause = formatSystemError(error);
+      const reason = `it is not a built-in experiment or a readable file (${cause})`;
+      throw new CommandError(`Cannot ${what}: ${reason}\nRun: skein learn`);
+    },
+  );
   return orFail(parseExperiment(read), what);
 }
 

@@ -28,7 +28,7 @@ const NODE_CALLS = [
 const requestSchema = v.variant("do", [
   v.object({ id: count, do: v.picklist(NODE_CALLS), ...node }),
   v.object({ id: count, do: v.picklist(["cutWorkers", "heal", "unload", "gossip", "webhooks"]) }),
-  v.object({ id: count, do: v.literal("experiment"), text: v.string() }),
+  v.object({ id: count, do: v.literal("experiment"), name: v.string(), base64: v.string() }),
   v.object({ id: count, do: v.literal("renew"), ...service, blueGreen: optionalTrue }),
   v.object({ id: count, do: v.literal("scale"), ...service, replicas: count }),
   v.object({ id: count, do: v.literal("rollback"), ...service, version: v.exactOptional(count) }),

@@ -14,9 +14,23 @@ describe("lines that differ", () => {
     expect(diffLines(before, before.replace("6\n", ""))).to.deep.equal(expected);
   });
 
-  it("are all lines of texts too long to align", () => {
-    const long = Array.from({ length: 2100 }, (_, at) => `a${at}`).join("\n");
-    const other = long.replaceAll("a", "b");
-    expect(diffLines(long, other).length).to.equal(4200);
+  it("have a mark for each run of omitted lines", () => {
+    const before = `${[..."abcdefghijklmnop"].join("\n")}\n`;
+    const lines = diffLines(before, before.replace("a\n", "").replace("k\n", "k\nx\n"));
+    expect(lines.join()).to.equal("-a, b, c, d,…, i, j, k,+x, l, m, n,…");
+  });
+
+  it("are found in a long text", () => {
+    const long = Array.from({ length: 50_000 }, (_, at) => `a${at}`).join("\n");
+    expect(diffLines(long, `${long}b`).join()).to.equal(
+      "…, a49996, a49997, a49998,-a49999,+a49999b",
+    );
+  });
+
+  it("are all lines of texts too different to align", () => {
+    const long = Array.from({ length: 50_000 }, (_, at) => `a${at}`).join("\n");
+    const lines = diffLines(`same\n${long}`, `same\n${long.replaceAll("a", "b")}`);
+    expect(lines).to.have.length(100_002);
+    expect([lines[0], lines[50_001]]).to.deep.equal(["-same", "+same"]);
   });
 });

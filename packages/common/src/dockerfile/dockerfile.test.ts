@@ -18,8 +18,8 @@ function parseSteps(text: string) {
 }
 
 describe("the Dockerfile reader", () => {
-  it("reads flags, lower case, a byte order mark and the escape directive", () => {
-    const [step] = parseSteps("\uFEFF# escape=`\r\nfrom a\r\ncopy --link --from=b c:\\ `\r\nd");
+  it("reads flags, lower case and the escape directive", () => {
+    const [step] = parseSteps("# escape=`\r\nfrom a\r\ncopy --link --from=b c:\\ `\r\nd");
     expect(step).to.include({ keyword: "COPY", rest: "c:\\ d", line: 3 });
     expect(Object.fromEntries(step?.flags ?? [])).to.deep.equal({ link: "true", from: "b" });
   });

@@ -31,7 +31,7 @@ export interface DockerfileInstruction {
 
 export function parseInstructions(text: string): Result<readonly DockerfileInstruction[], string> {
   if (text.length > DOCKERFILE_BYTES_MAX) return fail(`is over ${DOCKERFILE_BYTES_MAX} bytes long`);
-  const lines = text.replace(/^\uFEFF/, "").split(/\r?\n/);
+  const lines = text.split(/\r?\n/);
   const escaper = findEscapeCharacter(lines);
   if (escaper !== "\\" && escaper !== "`") return fail("line 1: escape must be \\ or `");
   const found: DockerfileInstruction[] = [];

@@ -31,11 +31,13 @@ const opened = signal<Experiment | undefined>(undefined);
 const acting = signal(false);
 
 async function openFile(input: HTMLInputElement): Promise<void> {
+  const file = input.files?.[0];
+  if (file === undefined) return;
   // One byte more than is allowed lets the server say that it is too long.
-  const text = await input.files?.[0]?.slice(0, EXPERIMENT_BYTES_MAX + 1).text();
+  const bytes = new Uint8Array(await file.slice(0, EXPERIMENT_BYTES_MAX + 1).arrayBuffer());
   input.value = "";
-  if (text === undefined) return;
-  opened.value = await callServer("experiment", { text });
+  const base64 = btoa(String.fromCharCode(...bytes));
+  opened.value = await callServer("experiment", { name: file.name, base64 });
   navigate({ screen: "learn", name: opened.value.name });
 }
 

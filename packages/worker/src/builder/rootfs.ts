@@ -3,9 +3,11 @@
  * are no concurrent writers, because the processes of a RUN end with their step. Paths may hold
  * escaped bytes (file-names.ts).
  */
+
 import { createHash } from "node:crypto";
 import { closeSync, lstatSync, openSync, readFileSync, readSync, type Stats } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "@skein/common/decode-text";
 import { BuildError } from "@skein/common/dockerfile/build-error";
 import { DOCKERFILE_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { createNameMatcher, hasWildcard, splitPath } from "@skein/common/dockerfile/wildcard";
@@ -52,18 +54,27 @@ export function resolveInRoot(root: string, path: string): string {
   return join(root, ...names);
 }
 
+/** For a file that the user wrote. */
 export function readTextInRoot(root: string, path: string): string | undefined {
+  const bytes = readFileInRoot(root, path);
+  if (bytes === undefined) return undefined;
+  const text = decodeText(bytes);
+  if (!text.ok) throw new BuildError(`${path} ${text.error}`);
+  return text.value;
+}
+
+function readFileInRoot(root: string, path: string): Buffer | undefined {
   const file = resolveInRoot(root, path);
   const found = lstatIfExists(file);
   if (found?.isFile() !== true) return undefined;
-  if (found.size <= DOCKERFILE_BYTES_MAX) return readFileSync(encodeFileName(file), "utf8");
+  if (found.size <= DOCKERFILE_BYTES_MAX) return readFileSync(encodeFileName(file));
   throw new BuildError(`${path} is over ${DOCKERFILE_BYTES_MAX} bytes long`);
 }
 
 export function readUserFilesInRoot(root: string): PasswdFiles {
   return {
-    passwd: readTextInRoot(root, "/etc/passwd") ?? "",
-    group: readTextInRoot(root, "/etc/group") ?? "",
+    passwd: readFileInRoot(root, "/etc/passwd")?.toString() ?? "",
+    group: readFileInRoot(root, "/etc/group")?.toString() ?? "",
   };
 }
 

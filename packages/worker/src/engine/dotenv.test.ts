@@ -45,4 +45,22 @@ describe("the .env of a Procfile", () => {
       fs.rmSync(directory, { recursive: true });
     }
   });
+
+  it("is read with a byte order mark, and in Latin-1 for a stored service", async () => {
+    const directory = fs.mkdtempSync(join(tmpdir(), "skein-dotenv-"));
+    const spec = { directory, env: {}, dotenv: { fixed: [] } } as unknown as RunSpec;
+    const files = [
+      Buffer.from("\ufeffA=1\r\n"),
+      Buffer.from("\ufeffA=1\r\n", "utf16le"),
+      Buffer.from("# Käse\nA=1\n", "latin1"),
+    ];
+    try {
+      for (const bytes of files) {
+        fs.writeFileSync(join(directory, ".env"), bytes);
+        expect(await loadDotenv(spec)).to.deep.equal({ A: "1" });
+      }
+    } finally {
+      fs.rmSync(directory, { recursive: true });
+    }
+  });
 });

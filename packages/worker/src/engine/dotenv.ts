@@ -4,6 +4,7 @@
  */
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "@skein/common/decode-text";
 import type { RunSpec } from "./engine.ts";
 
 type Variables = Readonly<Record<string, string>>;
@@ -34,7 +35,10 @@ export async function loadDotenv({ dotenv, directory = "/", env }: RunSpec): Pro
   if (!stats?.isFile()) return {};
   if (stats.size > DOTENV_BYTES_MAX) throw new Error(`${path} is too large for an environment`);
 
-  const values = parseForemanEnv(await fs.readFile(path, "utf8"));
+  const bytes = await fs.readFile(path);
+  const text = decodeText(bytes);
+  // `skein run` refuses such a file. A service that is stored with one must still start.
+  const values = parseForemanEnv(text.ok ? text.value : bytes.toString("utf8"));
   const isFixed = (name: string): boolean =>
     dotenv.fixed.includes(name) || (name.startsWith("SKEIN_") && name in env);
   const added = new Map([...values].filter(([name]) => !isFixed(name)));

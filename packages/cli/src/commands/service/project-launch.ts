@@ -1,11 +1,12 @@
 /** Works out how a project starts on a cluster: its source, its build, its command and options. */
-import { existsSync, lstatSync, realpathSync } from "node:fs";
+import { existsSync, lstatSync, realpathSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
 import { shellQuote } from "../../output/text.ts";
+import { readTextFile } from "../../stack/read-text.ts";
 import { splitKeyValue } from "../shared/flag-parsers.ts";
-import type { GlobalFlags } from "../shared/target.ts";
+import { type GlobalFlags, orFail } from "../shared/target.ts";
 import { applySpecFlags } from "./flags/spec-flags.ts";
 import type { ProjectBuild } from "./project-build.ts";
 import { findNodePackages, findVirtualEnvironment, type NodePackages } from "./project-packages.ts";
@@ -216,11 +217,14 @@ function planDotenv(
   { containerLabel = [] }: LaunchFlags,
   isSnapshot: boolean,
 ): RunAddition | undefined {
-  if (!existsSync(join(directory, ".env"))) return undefined;
+  const path = join(directory, ".env");
+  if (!existsSync(path)) return undefined;
   if (!isSnapshot && readBundleIgnoreFile(directory, []).ignores(".env"))
     return { options: [], note: "\nThe app does not get .env, because .skeinignore lists it." };
 
   const hasUserDecided = containerLabel.some((label) => label.startsWith("skein.dotenv="));
   if (!project.usesProcfile || hasUserDecided) return undefined;
+  // A virtual environment may have this name too.
+  if (statSync(path).isFile()) orFail(readTextFile(path), "run the project");
   return { options: ["--container-label", "skein.dotenv=true"], note: "" };
 }

@@ -271,6 +271,11 @@ describe("skein run DIRECTORY", () => {
     expect(plan({ ...files, ".skeinignore": ".env" })).to.match(/\nThe app does not get \.env/);
   });
 
+  it("refuses a Procfile's .env that is not text", () => {
+    const files = { Procfile: "web: ./a", ".env": "A\0=\x001\0" };
+    expect(plan(files)).to.match(/\.env has a zero character .*: save it as UTF-8/);
+  });
+
   it("keeps the user's name, port and command", () => {
     const options = ["--name", "a", "-p", "80:81"];
     const given = { options, flags: { name: "a", publish: [] }, command: ["./go", "a b"] };

@@ -54,6 +54,7 @@ describe("a passphrase file", () => {
 
   const refused = [
     [Buffer.from(`${WORDS}\n`, "latin1"), /is not UTF-8.*\nKeep a copy of the file/],
+    [Buffer.from("plum tree\n", "utf16le"), /has a zero character.*\nKeep a copy of the file/],
     [Buffer.from("9f8a01ffc37e", "hex"), /is not UTF-8/],
     [Buffer.from("\ufeff\n"), /passphrase.txt is empty$/],
   ] as const;

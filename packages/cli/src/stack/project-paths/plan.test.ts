@@ -490,7 +490,7 @@ describe("the files of --bundle", () => {
     fs.writeFileSync(path, "\uFEFF.env\r\ntmp/\r\n", "utf16le");
     expect(list().paths).to.deep.equal(["a.js"]);
     fs.writeFileSync(path, "größe\n", "latin1");
-    expect(list).to.throw(/\.skeinignore .*is not UTF-8 in line 1/);
+    expect(list).to.throw(/\.skeinignore .*is not UTF-8/);
     fs.rmSync(path);
     fs.mkdirSync(path);
     expect(list).to.throw(/\.skeinignore cannot be read \(EISDIR\)/);
