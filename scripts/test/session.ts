@@ -33,7 +33,7 @@ export function startSession(command: readonly string[], options: SessionOptions
   // doubles its CPU time. In no suite does Node.js connect to a server outside this machine.
   const { NODE_EXTRA_CA_CERTS: _certificates, ...inherited } = options.env;
   // A developer's proxy cannot reach the registries and authorities that tests start.
-  const env = { ...inherited, SKEIN_PROXY: "off" };
+  const env = { ...inherited, no_proxy: "*" };
   const child = spawn(program, args, { stdio: options.stdio, env, detached: true });
   running.add(child);
   child.once("close", () => running.delete(child));

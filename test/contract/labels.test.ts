@@ -124,7 +124,7 @@ describe("a label that an older manager lacks", () => {
   it("is refused, unless it is removed", async () => {
     await accepted(cluster.deploy({}));
     const responses = [
-      await updateSwarm({ Labels: { "skein.acme.renewal": "fixed" } }),
+      await updateSwarm({ Labels: { "skein.acme.self-check": "require" } }),
       await cluster.deploy({ "skein.http.response-header.A": "b" }),
       await cluster.deploy({ "skein.lb.policy": "prefer-local" }),
       await cluster.update({ "skein.lb.policy": "prefer-local" }),

@@ -158,19 +158,7 @@ describe("overlay networks with real sockets", function () {
     await until(10_000, "the socket to close", async () => !(await isBound(PORT + 2)));
   });
 
-  it("bind every virtual address with --bind-all-virtual-addresses", async () => {
-    const configure = (bindsAll: boolean) =>
-      nodes[0]?.extension?.configure?.({ kind: "overlay-options", dnsRanges: [], bindsAll });
-    serveContainer();
-    configure(true);
-    await until(10_000, "the socket", () => isBound(PORT + 2));
-    configure(false);
-    await until(10_000, "the socket to close", async () => !(await isBound(PORT + 2)));
-  });
-
   it("listen for another machine's task only beside a plain process of its network", async () => {
-    const configure = (bindsAll: boolean) =>
-      nodes[0]?.extension?.configure?.({ kind: "overlay-options", dnsRanges: [], bindsAll });
     const far = { taskId: taskId("far"), nodeId: nodeId("far"), dataAddress: "192.0.2.1:1" };
     const networks = [{ networkId: BACK, address: "" }];
     const backends = [{ ...far, address: VIP, networks, listens: [PORT + 2] }];
@@ -180,10 +168,8 @@ describe("overlay networks with real sockets", function () {
     });
 
     await task(0, ["other"]);
-    configure(true);
     await pause(OVERLAY_RETRY_MS);
     expect(await isBound(PORT + 2)).to.equal(false);
-    configure(false);
 
     await task(0);
     await until(10_000, "the socket", () => isBound(PORT + 2));

@@ -30,7 +30,7 @@ import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import { createJsonLog } from "@skein/common/system/telemetry/json-log";
 import { openSocketDirectory } from "./node/api-group.ts";
 import { assembleNode } from "./node/assemble-node.ts";
-import { checkCommandLine, readWorkerOptions, requiredOption } from "./node/command-line.ts";
+import { checkCommandLine, optionOrDefault, readWorkerOptions } from "./node/command-line.ts";
 import { openNodeContext, WorkerStartError } from "./node/context.ts";
 import { ExitWatch } from "./node/exit-watch.ts";
 import { waitForAddress } from "./node/follow-address.ts";
@@ -57,13 +57,14 @@ import {
   readLastUpgrade,
   updateUnitsAfterTrial,
 } from "./upgrade/begin-upgrade.ts";
+import { checkRemovedSwitches, maybeRefuseUpgrade } from "./upgrade/refusal.ts";
 
 /** Answers a `leave` request. It is called once the next server listens. */
 type PendingResponse = (() => void) | undefined;
 
 const PROGRAM = fileURLToPath(import.meta.url);
-checkCommandLine();
-const stateDir = absolute(requiredOption("--state-dir"));
+/** `checkCommandLine` requires it. */
+const stateDir = absolute(optionOrDefault("--state-dir", ""));
 const identityDirectory = join(stateDir, "identity");
 const keepTasks = process.argv.includes("--keep-tasks");
 let log: ReturnType<typeof createJsonLog> | undefined;
@@ -79,6 +80,8 @@ let deferredShutdown: (() => void) | undefined;
 main().catch((error: unknown) => stop(errorMessage(error)));
 
 async function main(): Promise<void> {
+  await maybeRefuseUpgrade();
+  checkCommandLine();
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   useBallast(stateDir);
   const lock = lockDirectory(stateDir);
@@ -98,6 +101,8 @@ async function main(): Promise<void> {
   exits = watch;
   maintainInstallation(apiSocket, startLog);
   removeReadyFile();
+  const refusal = checkRemovedSwitches(startLog);
+  if (refusal !== undefined) throw new WorkerStartError(`Cannot start worker: ${refusal}`);
   process.on("exit", removeReadyFile);
   listenToLauncher();
   let respond: PendingResponse;

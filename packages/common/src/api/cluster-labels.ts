@@ -3,6 +3,7 @@
 import { findLabelError } from "../model/labels/check.ts";
 import { readLabel, toStoredLabels } from "../model/labels/read.ts";
 import type { Labels } from "../model/labels/row.ts";
+import { listRemovedSwitches, REMOVED_RENEWAL_LABEL } from "../model/removed-switches.ts";
 import { ok } from "../result.ts";
 import { badRequest, type Checked, invalidArgument } from "./api-error.ts";
 
@@ -12,7 +13,13 @@ import { badRequest, type Checked, invalidArgument } from "./api-error.ts";
  */
 export function mergeClusterLabels(current: Labels, sent: Labels = {}): Checked<Labels> {
   const isSetting = (name: string): boolean => name.startsWith("skein.");
-  const merged = Object.entries({ ...current, ...toStoredLabels(sent, "cluster") });
+  const [removed] = listRemovedSwitches({ clusterLabels: pickChangedLabels(current, sent) });
+  if (removed !== undefined) return invalidArgument(`${removed.name} was removed in 0.17.0`);
+  const merged = Object.entries({
+    ...current,
+    ...toStoredLabels(sent, "cluster"),
+    [REMOVED_RENEWAL_LABEL]: "",
+  });
   const labels = Object.fromEntries(
     merged.filter(([name, text]) => (isSetting(name) ? text !== "" : Object.hasOwn(sent, name))),
   );

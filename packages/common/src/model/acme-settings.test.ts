@@ -3,19 +3,15 @@ import { readAcmeSettings } from "./acme-settings.ts";
 import { findLabelError } from "./labels/check.ts";
 
 describe("the modes of ACME", () => {
-  for (const [name, usual, other, field] of [
-    ["self-check", "advise", "require", "isCheckRequired"],
-    ["renewal", "auto", "fixed", "isRenewalFixed"],
-  ] as const) {
-    it(`include ${name}`, () => {
-      const labels = (value: string) => ({ [`skein.acme.${name}`]: value });
-      for (const value of ["", usual, other]) {
-        if (value !== "") expect(findLabelError(labels(value), "cluster")).to.equal(undefined);
-        expect(readAcmeSettings(labels(value), true)[field] === true).to.equal(value === other);
-      }
-      expect(findLabelError(labels("off"), "cluster")).to.equal(
-        `invalid --acme-${name}: it must be ${usual} or ${other}`,
-      );
-    });
-  }
+  it("include self-check", () => {
+    const labels = (value: string) => ({ "skein.acme.self-check": value });
+    for (const value of ["", "advise", "require"]) {
+      if (value !== "") expect(findLabelError(labels(value), "cluster")).to.equal(undefined);
+      const { isCheckRequired = false } = readAcmeSettings(labels(value), true);
+      expect(isCheckRequired).to.equal(value === "require");
+    }
+    expect(findLabelError(labels("off"), "cluster")).to.equal(
+      "invalid --acme-self-check: it must be advise or require",
+    );
+  });
 });

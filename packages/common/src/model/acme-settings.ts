@@ -12,8 +12,6 @@ export interface AcmeSettings {
   readonly email: string | undefined;
   /** Nothing is ordered for a host that has no address, or leads the leader to another server. */
   readonly isCheckRequired?: boolean;
-  /** Renewal is due after two thirds of any lifetime, whatever the authority suggests. */
-  readonly isRenewalFixed?: boolean;
 }
 
 /** No public authority can reach a local cluster, so it has no default. Empty means unset. */
@@ -28,7 +26,6 @@ export function readAcmeSettings(
     ca: read("skein.acme.ca"),
     email: read("skein.acme.email"),
     ...(read("skein.acme.self-check") === "require" && { isCheckRequired: true }),
-    ...(read("skein.acme.renewal") === "fixed" && { isRenewalFixed: true }),
   };
 }
 

@@ -671,18 +671,6 @@ describe("renewal", () => {
     world.run(60 * DAY + 5 * MINUTE);
     expect(world.count("place-order")).to.equal(3);
   });
-
-  it("can be fixed at two thirds", () => {
-    const world = new World(HOST);
-    world.settings = readAcmeSettings(
-      { "skein.acme.directory": "https://ca.test/dir", "skein.acme.renewal": "fixed" },
-      true,
-    );
-    world.lifetimeMs = 6 * DAY;
-    world.run(4 * DAY - MINUTE);
-    expect([world.orders.length, world.count("fetch-renewal")]).to.deep.equal([1, 0]);
-    expect(world.explain()).to.include("when a third of its lifetime is left");
-  });
 });
 
 describe("the records of 0.2.0", () => {

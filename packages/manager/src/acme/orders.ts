@@ -228,7 +228,7 @@ export class CertificateOrders {
     }
     const thumbprint = readAccountThumbprint(view);
     if (thumbprint === undefined) return { step: { kind: "create-account" }, at: renewAt };
-    if (isCurrent && settings.isRenewalFixed !== true) {
+    if (isCurrent) {
       const at = this.#renewals.dueAt(host, certificate);
       if (Math.max(at, wall) < renewAt) return { step: { kind: "fetch-renewal", host }, at };
     }

@@ -29,7 +29,7 @@ export function createCertificateRecord(
   expiresAt: number,
 ): CertificateRecord {
   const lifetimeMs = expiresAt - wall;
-  const isShort = lifetimeMs < SHORT_LIFETIME_MS && settings.isRenewalFixed !== true;
+  const isShort = lifetimeMs < SHORT_LIFETIME_MS;
   const renewAt = wall + Math.ceil(isShort ? lifetimeMs / 2 : (lifetimeMs * 2) / 3);
   const times = { issuedAt: wall, renewAt, expiresAt };
   const directory = settings.directory ?? "";

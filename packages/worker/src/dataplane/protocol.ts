@@ -99,8 +99,6 @@ export interface OverlayOptionsMessage {
   readonly kind: "overlay-options";
   /** Sources that DNS answers besides tasks, nodes and the machine. */
   readonly dnsRanges: readonly Subnet[];
-  /** On the loopback plane: listen for every network, not only for those of plain processes. */
-  readonly bindsAll: boolean;
   /** The egress proxy keeps a connection to a silent server. */
   readonly skipsOutboundTimeout?: boolean;
 }

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import os from "node:os";
 import { resolve as absolute, join } from "node:path";
+import { omitRemovedOptions } from "@skein/common/model/removed-switches";
 import { findApiGroup } from "@skein/common/system/config/api-group";
 import { checkDaemonArgs, type DaemonUsage } from "@skein/common/system/config/daemon-options";
 import { checkDirectoryOwnership } from "@skein/common/system/fs/state-directory";
@@ -56,14 +57,6 @@ const PROGRAM: DaemonUsage = {
       value: "RANGES",
       about: "also answer DNS queries from these IPv4 ranges",
     },
-    {
-      name: "--bypass-host-firewall",
-      about: "let containers reach this machine as its own programs do",
-    },
-    {
-      name: "--bind-all-virtual-addresses",
-      about: "serve all services at 127.x.y.z, even if no task needs it",
-    },
     { name: "--task-directory", value: "DIR", about: "default working directory of tasks (home)" },
     { name: "--control-port", value: "PORT", about: "7946" },
     { name: "--data-port", value: "PORT", about: "4789" },
@@ -73,10 +66,13 @@ const PROGRAM: DaemonUsage = {
 
 /** Exits after `--help` or `--check-options`, and if an option or the state directory is bad. */
 export function checkCommandLine(): void {
-  const read = checkDaemonArgs(PROGRAM, process.argv.slice(2));
+  const args = process.argv.slice(2);
+  const isCheck = args.includes("--check-options");
+  // A stored command line may have a removed option. See upgrade/refusal.ts.
+  const read = checkDaemonArgs(PROGRAM, isCheck ? args : omitRemovedOptions(args));
   if (!read.ok) return stop(read.error);
   readNetworkOptions();
-  if (process.argv.includes("--check-options")) {
+  if (isCheck) {
     // Only the check requires the group. A node starts without it.
     const group = findApiGroup();
     return group.ok ? process.exit(0) : stop(group.error);
@@ -108,23 +104,17 @@ export function readWorkerOptions(stateDir: string): WorkerProcessOptions {
   };
 }
 
-export interface NetworkOptions extends Omit<OverlayOptionsMessage, "kind"> {
-  readonly bypassesFirewall: boolean;
-}
-
 /** Exits if a value is invalid. */
-export function readNetworkOptions(): NetworkOptions {
+export function readNetworkOptions(): Omit<OverlayOptionsMessage, "kind"> {
   const ranges = parseDnsRanges(optionOrDefault("--dns-allow", ""));
   return {
     dnsRanges: ranges.ok ? ranges.value : stop(ranges.error),
-    bindsAll: process.argv.includes("--bind-all-virtual-addresses"),
     skipsOutboundTimeout: process.argv.includes("--no-outbound-timeout"),
-    bypassesFirewall: process.argv.includes("--bypass-host-firewall"),
   };
 }
 
 /** Exits if the option is missing. */
-export function requiredOption(name: string): string {
+function requiredOption(name: string): string {
   return findOption(name) ?? stop(`${name} is missing: see --help`);
 }
 

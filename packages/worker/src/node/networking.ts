@@ -55,15 +55,13 @@ export function openPlanes(
   dataPlane.onMessage((message) => faults.record(message));
   const post = dataPlane.post.bind(dataPlane);
   const sibling = join(directory, BRIDGES_DIRECTORY);
-  const { bypassesFirewall, ...overlay } = readNetworkOptions();
-  post({ kind: "overlay-options", ...overlay });
+  post({ kind: "overlay-options", ...readNetworkOptions() });
   const plane = openNetworkPlane({
     config,
     log,
     metrics,
     directory,
     sibling,
-    bypassesFirewall,
     post,
   });
   return { dataPlane, faults, plane };

@@ -75,7 +75,7 @@ export function createStandaloneRuntime(
     secrets: new SecretFiles({ node: name, disk: undefined }),
   });
   const networks = new BridgeNetworkStore(join(stateDir, "networks.json"), config.clusterId);
-  const { bypassesFirewall, skipsOutboundTimeout } = readNetworkOptions();
+  const { skipsOutboundTimeout } = readNetworkOptions();
   // All of the worker's programs are in one directory.
   const entry = spawner.href;
   const bridges = new BridgeNetworks({
@@ -83,7 +83,6 @@ export function createStandaloneRuntime(
     directory: join(stateDir, BRIDGES_DIRECTORY),
     sibling: stateDir,
     entry,
-    bypassesFirewall,
     skipsOutboundTimeout,
     kernelPool: config.plane === "kernel" ? config.taskPool : undefined,
     log,

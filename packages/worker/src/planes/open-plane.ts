@@ -50,7 +50,6 @@ export interface NetworkPlaneOptions {
   readonly directory: string;
   /** The directory of the inner network of its bridge networks. */
   readonly sibling?: string;
-  readonly bypassesFirewall?: boolean;
   readonly log: Log;
   readonly metrics: Metrics;
   /** Tells the data plane how to enter the node's inner network. */
@@ -58,15 +57,7 @@ export interface NetworkPlaneOptions {
 }
 
 export function openNetworkPlane(options: NetworkPlaneOptions): NetworkPlane {
-  const {
-    config,
-    directory,
-    sibling,
-    bypassesFirewall,
-    log,
-    metrics,
-    post = () => undefined,
-  } = options;
+  const { config, directory, sibling, log, metrics, post = () => undefined } = options;
   const { nodeId: id, plane, address, taskPool: pool } = config;
   const node = { id, address, gateway: getGatewayAddress(address), pool };
   if (plane === "kernel") {
@@ -76,6 +67,6 @@ export function openNetworkPlane(options: NetworkPlaneOptions): NetworkPlane {
       metrics,
     });
   }
-  const inner = { node, directory, sibling, bypassesFirewall, log, metrics, post };
+  const inner = { node, directory, sibling, log, metrics, post };
   return plane === "loopback" ? new LazyNetworkPlane(inner) : new RootlessPlane(inner);
 }

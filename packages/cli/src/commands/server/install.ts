@@ -14,6 +14,13 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { nodeConfigSchema } from "@skein/common/model/node-config";
+import {
+  explainRemovedSwitch,
+  listReinstallOptions,
+  listRemovedSwitches,
+  omitRemovedOptions,
+  stopsNodeStart,
+} from "@skein/common/model/removed-switches";
 import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-floor";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
@@ -40,6 +47,7 @@ import {
   getInstalledSocketPath,
   getSupervisorFiles,
   getSystemdUnitPath,
+  isSystemWideInstall,
 } from "../../server/paths.ts";
 import { renderStartScript } from "../../server/start-script.ts";
 import { findSupervisor, stopSupervisor, writeSupervisorScript } from "../../server/supervisor.ts";
@@ -197,9 +205,20 @@ function planSettings(
     schema: 1,
     dataDir,
     socket: findMemberSocket(dataDir) ?? getInstalledSocketPath(dataDir),
-    options: options.length > 0 ? options : (previous?.options ?? []),
+    options: options.length > 0 ? options : keepStoredOptions(previous?.options ?? []),
     unit: flags.service && hasSystemd() ? getSystemdUnitPath() : previous?.unit,
   };
+}
+
+/** Drops the options that were removed, unless the node would not start with them. */
+function keepStoredOptions(options: readonly string[]): string[] {
+  const kept = listReinstallOptions(options).map(shellQuote).join(" ");
+  for (const used of listRemovedSwitches({ options })) {
+    if (stopsNodeStart(used, isSystemWideInstall()))
+      throw new Error(explainRemovedSwitch(used, `repeat this command with: -- ${kept}`));
+    printNotice(`Dropped the worker option ${used.name}, which was removed in 0.17.0.`);
+  }
+  return [...omitRemovedOptions(options)];
 }
 
 /** A node that is already in a cluster keeps the socket that it joined with. */

@@ -10,7 +10,6 @@ export interface AcmeFlags {
   readonly acmeCa?: string;
   readonly acmeEmail?: string;
   readonly acmeSelfCheck?: string;
-  readonly acmeRenewal?: string;
 }
 
 export function addAcmeOptions(command: SkeinCommand): SkeinCommand {
@@ -24,10 +23,6 @@ export function addAcmeOptions(command: SkeinCommand): SkeinCommand {
     .option(
       "--acme-self-check <mode>",
       "If a domain seems to lead elsewhere: advise (the default) orders slowly, require not at all",
-    )
-    .option(
-      "--acme-renewal <mode>",
-      "When to renew: auto (the default) asks the authority, fixed is at two thirds of the lifetime",
     );
 }
 
@@ -37,7 +32,6 @@ export function toAcmeLabels(flags: AcmeFlags): Readonly<Record<string, string>>
     "skein.acme.ca": flags.acmeCa,
     "skein.acme.email": flags.acmeEmail,
     "skein.acme.self-check": flags.acmeSelfCheck,
-    "skein.acme.renewal": flags.acmeRenewal,
   });
 }
 

@@ -1,5 +1,6 @@
 /** Finds the `skein.*` labels that are unknown, misplaced or invalid. */
 import { countEdits } from "../../edit-distance.ts";
+import { listRemovedSwitches, REMOVED_RENEWAL_LABEL } from "../removed-switches.ts";
 import { findLabelRow, findLabelRowAt, findValueError, LABEL_ROWS } from "./read.ts";
 import type { LabelPlace, Labels } from "./row.ts";
 
@@ -54,7 +55,8 @@ export function listLabelFaults(
     if (!/^\s*skein\./i.test(name) || (place === "cluster" && text === "")) continue;
     const row = findLabelRowAt(name, place);
     const problem = row?.parse && findValueError({ [name]: text }, name);
-    if (row === undefined) faults.push(explainName(name, place));
+    if (place === "cluster" && name === REMOVED_RENEWAL_LABEL) faults.push(...explainRemoved(text));
+    else if (row === undefined) faults.push(explainName(name, place));
     else if (problem !== undefined) faults.push({ problem, remedy: "Correct it or remove it." });
     if (faults.length === LABEL_WARNINGS_MAX) break;
   }
@@ -63,6 +65,16 @@ export function listLabelFaults(
 
 export function formatLabelFault({ problem, remedy }: LabelFault): string {
   return `${problem}. ${remedy}`;
+}
+
+/** Every update of the cluster's settings deletes the stored label. */
+function explainRemoved(text: string): readonly LabelFault[] {
+  return listRemovedSwitches({ clusterLabels: { [REMOVED_RENEWAL_LABEL]: text } }).map(
+    ({ name }) => ({
+      problem: `${name} was removed in 0.17.0, so certificates are renewed when the authority suggests`,
+      remedy: "To delete the setting, run: skein swarm update",
+    }),
+  );
 }
 
 function explainName(name: string, place: LabelPlace): LabelFault {

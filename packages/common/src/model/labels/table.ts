@@ -183,12 +183,6 @@ export const LABELS = {
     needs: "acmeModes",
     flag: "--acme-self-check",
   },
-  "skein.acme.renewal": {
-    on: "cluster",
-    ...choice("auto", "fixed"),
-    needs: "acmeModes",
-    flag: "--acme-renewal",
-  },
   "skein.ingress.trusted-proxies": {
     on: "cluster",
     parse: parseTrustedProxies,

@@ -11,9 +11,7 @@ describe("the choice of a proxy", () => {
     expect(select("https://a.test", { ...env, https_proxy: "" })?.url.host).to.equal("upper:1");
     expect(select("http://a.test", env)?.url.href).to.equal("https://plain/");
     expect(select("https://a.test", { HTTP_PROXY: "plain" })).to.equal(undefined);
-    const off = pickProxyVariables({ ...env, SKEIN_PROXY: "off", HOME: "/" });
-    expect(off).to.deep.equal({ ...env, SKEIN_PROXY: "off" });
-    expect(selectProxy(new URL("https://a.test"), off)).to.equal(undefined);
+    expect(pickProxyVariables({ ...env, HOME: "/" })).to.deep.equal(env);
   });
 
   const rows: readonly (readonly [list: string, direct: string, proxied: string])[] = [

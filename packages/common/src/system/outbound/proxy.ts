@@ -28,7 +28,7 @@ const LOOPBACK = "localhost,127.0.0.0/8,::1";
 /** Throws a `ProxyError` if the URL needs a proxy and its variable is invalid. */
 export function selectProxy(target: URL, env: Environment): HttpProxy | undefined {
   const { variable, value } = readVariable(env, `${target.protocol.slice(0, -1)}_proxy`);
-  if (value === "" || env["SKEIN_PROXY"] === "off") return undefined;
+  if (value === "") return undefined;
   const exceptions = `${LOOPBACK},${readVariable(env, "no_proxy").value}`.toLowerCase();
   if (exceptions.split(/[\s,]+/).some((entry) => matchesEntry(target, entry))) return undefined;
   const text = value.includes("://") ? value : `http://${value}`;
@@ -49,7 +49,7 @@ export function selectProxy(target: URL, env: Environment): HttpProxy | undefine
 
 /** The part of an environment that `selectProxy` reads, for a child process that sends requests. */
 export function pickProxyVariables(env: Environment): Environment {
-  const pattern = /^(?:https?|no|skein)_proxy$/i;
+  const pattern = /^(?:https?|no)_proxy$/i;
   return Object.fromEntries(Object.entries(env).filter(([name]) => pattern.test(name)));
 }
 

@@ -37,7 +37,6 @@ export interface BridgeNetworksOptions {
   readonly sibling?: string;
   /** The URL of the worker's program. */
   readonly entry: string;
-  readonly bypassesFirewall?: boolean;
   readonly skipsOutboundTimeout?: boolean | undefined;
   /** The cluster's pool, if its tasks are on the kernel plane. */
   readonly kernelPool?: string | undefined;
@@ -72,7 +71,7 @@ export class BridgeNetworks {
 
   constructor(options: BridgeNetworksOptions) {
     this.#options = options;
-    const { id, directory, sibling, bypassesFirewall, kernelPool, log, metrics } = options;
+    const { id, directory, sibling, kernelPool, log, metrics } = options;
     this.#filter = kernelPool === undefined ? undefined : new ClusterFilter(kernelPool);
     // Containers have addresses on their networks only, so the pool is one unused address.
     const node = { id, address: ADDRESS, gateway: GATEWAY, pool: "240.0.0.0/32" };
@@ -80,7 +79,6 @@ export class BridgeNetworks {
       node,
       directory,
       sibling,
-      bypassesFirewall,
       log,
       metrics,
       post: ({ command }) => this.#enter(command),

@@ -136,7 +136,6 @@ export class OverlayServices {
   configure(message: DnsClientMessage | OverlayOptionsMessage): void {
     if (message.kind === "placed") return this.#place(message);
     this.#dnsSources.setRanges(message.dnsRanges);
-    if (this.#shared !== undefined) this.#shared.bindsAll = message.bindsAll;
     // A new agent sends this message, so a restart of the node tries a taken port again.
     for (const server of this.#dns) server.retry();
     this.#listen();

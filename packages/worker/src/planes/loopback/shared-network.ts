@@ -26,8 +26,6 @@ export interface SharedNetworkOptions extends Omit<DirectRelayOptions, "at" | "p
 }
 
 export class SharedNetwork {
-  /** Serves the virtual IPs of all networks, not only of those with a plain process here. */
-  bindsAll = false;
   /** Whether the last `replace` left something unserved. */
   isOverLimit = false;
   readonly #node: OwnNode;
@@ -77,7 +75,7 @@ export class SharedNetwork {
   /** Takes the serving table, and returns the sockets to listen on. */
   replace(routes: readonly ServiceRoute[]): readonly VipPort[] {
     const services = listServiceTargets(routes, (vip, network) =>
-      this.#servesNetwork(network) ? toLoopback(vip) : undefined,
+      this.#plainNetworks.has(network) ? toLoopback(vip) : undefined,
     );
     const tasks = listTaskTargets(routes, (task) =>
       this.#listensFor(task) ? [toLoopback(task.address)] : [],
@@ -130,10 +128,6 @@ export class SharedNetwork {
     this.#relay?.shut();
   }
 
-  #servesNetwork(network: NetworkId): boolean {
-    return this.bindsAll || this.#plainNetworks.has(network);
-  }
-
   #sharesNetwork({ networks = [] }: RouteBackend): boolean {
     return networks.some(({ networkId }) => this.#plainNetworks.has(networkId));
   }
@@ -144,10 +138,10 @@ export class SharedNetwork {
 
   /** A plain process of this machine listens at its address itself. */
   #listensFor(task: RouteBackend): boolean {
-    if (!task.networks?.some(({ networkId }) => this.#servesNetwork(networkId))) return false;
+    if (!this.#sharesNetwork(task)) return false;
 
     const isRemote = locateTask(this.#node, task, isMachineAddress) === "other-machine";
-    return isRemote ? this.#sharesNetwork(task) : this.#hasOwnNetwork(task);
+    return isRemote || this.#hasOwnNetwork(task);
   }
 
   /** A program that does not ask from its task's address gets a service's first network. */
@@ -156,7 +150,7 @@ export class SharedNetwork {
     if (names === undefined || names.attachments.length < 2) return route;
 
     const rank = ({ networkId }: ServiceAttachment): number =>
-      this.#servesNetwork(networkId) ? 0 : 1;
+      this.#plainNetworks.has(networkId) ? 0 : 1;
     const attachments = names.attachments.toSorted((a, b) => rank(a) - rank(b));
     return { ...route, names: { ...names, attachments } };
   }

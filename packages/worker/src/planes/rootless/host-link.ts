@@ -45,7 +45,7 @@ export async function createHostLink(namespaces: InnerNamespaces): Promise<void>
   ]);
 }
 
-export async function removeHostLink({ access }: InnerNamespaces): Promise<void> {
+async function removeHostLink({ access }: InnerNamespaces): Promise<void> {
   const lines = [`link del ${HOST_LINK_DEVICE}`, `rule del pref ${HOST_LINK_TABLE}`];
   // Both fail if there is nothing to remove.
   await new NetTools(access).ipBatch(lines).catch(() => undefined);

@@ -18,7 +18,7 @@ import { NetTools } from "../kernel/shell/net-tools.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../plane.ts";
 import { toInnerAddress } from "./frame.ts";
 import { toInnerHost } from "./frame-links.ts";
-import { createHostLink, removeHostLink } from "./host-link.ts";
+import { createHostLink } from "./host-link.ts";
 import type { InnerNamespaces } from "./inner-namespaces.ts";
 import { createInnerNamespaces, findInnerNamespaces } from "./inner-namespaces.ts";
 
@@ -27,8 +27,6 @@ export interface RootlessPlaneOptions extends Omit<KernelPlaneOptions, "access">
   readonly directory: string;
   /** The directory of the node's other inner network. */
   readonly sibling?: string | undefined;
-  /** Containers reach the machine from `lo`, as where the node does not run as root. */
-  readonly bypassesFirewall?: boolean | undefined;
   /** Sends a message to the data plane, which runs outside the inner network. */
   readonly post: (message: InnerNetworkMessage) => void;
 }
@@ -112,8 +110,7 @@ export class RootlessPlane implements NetworkPlane {
   }
 
   async #linkToHost(namespaces: InnerNamespaces): Promise<void> {
-    const { bypassesFirewall, log } = this.#options;
-    if (bypassesFirewall === true) return removeHostLink(namespaces);
+    const { log } = this.#options;
     // Root of a user namespace may not change the machine's network.
     await createHostLink(namespaces).catch((error: unknown) =>
       log.write("warn", "the machine's firewall does not apply to containers", {

@@ -1,0 +1,82 @@
+/**
+ * Lets this version refuse a node. The installed version runs the upgrade, and asks in two ways:
+ *
+ * - Before it restarts anything, it runs `skein-worker --help` with the worker's environment. If
+ *   that fails, the user sees the first line of the error output that starts with "Cannot".
+ * - It starts this version on trial, and goes back if the worker does not stay up. The reason is
+ *   then only in the node's log.
+ */
+import { join } from "node:path";
+import type { Log } from "@skein/common/io/log";
+import type { Labels } from "@skein/common/model/labels/row";
+import {
+  explainRemovedSwitch,
+  listReinstallOptions,
+  listRemovedSwitches,
+  stopsNodeStart,
+} from "@skein/common/model/removed-switches";
+import { fetchHttpText } from "@skein/common/system/http/client";
+import type { Installation } from "@skein/common/system/install/installation";
+import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
+import * as v from "valibot";
+import { findOwnInstallation, readLastUpgrade, UPGRADE_STEP_MS } from "./begin-upgrade.ts";
+
+const swarmSchema = v.object({
+  Spec: v.object({ Labels: v.record(v.string(), v.string()) }),
+});
+
+/** Exits if a running worker loads this version for an upgrade that must not begin. */
+export async function maybeRefuseUpgrade(): Promise<void> {
+  const installation = findOwnInstallation();
+  if (installation === undefined || installation.worker() !== process.ppid) return;
+  const reason = await findUpgradeRefusal(installation);
+  if (reason === undefined) return;
+  process.stderr.write(`Cannot run on this node: ${reason}\n`);
+  process.exit(1);
+}
+
+async function findUpgradeRefusal(installation: Installation): Promise<string | undefined> {
+  const settings = installation.settings();
+  if (settings === undefined) return undefined;
+  const clusterLabels = await fetchClusterLabels(settings.socket);
+  const [used] = listRemovedSwitches({ ...settings, env: process.env, clusterLabels });
+  return used && explainRemovedSwitch(used, explainOptionRemoval(installation));
+}
+
+/** Only a manager answers, so the upgrade stops at the first of those. */
+async function fetchClusterLabels(socketPath: string): Promise<Labels> {
+  // The upgrade waits for this whole process for `UPGRADE_STEP_MS`.
+  const signal = AbortSignal.timeout(UPGRADE_STEP_MS / 2);
+  const response = await fetchHttpText({ socketPath, path: "/swarm", signal, agent: false });
+  if (!response.ok || response.value.status !== 200) return {};
+  const swarm = v.safeParse(swarmSchema, JSON.parse(response.value.text));
+  return swarm.success ? swarm.output.Spec.Labels : {};
+}
+
+/** Returns why this worker must not start. Logs the removed switches that it ignores. */
+export function checkRemovedSwitches(log: Log): string | undefined {
+  const installation = findOwnInstallation();
+  const isOnTrial = installation !== undefined && readLastUpgrade(installation)?.state === "trying";
+  const isRoot = process.getuid?.() === 0;
+  for (const used of listRemovedSwitches({ options: process.argv, env: process.env })) {
+    const reason = explainRemovedSwitch(used, explainOptionRemoval(installation));
+    if (isOnTrial || stopsNodeStart(used, isRoot)) return reason;
+    log.write("warn", "an option is ignored", { reason });
+  }
+  return undefined;
+}
+
+/** Names the installed command, because another version refuses to install over a running node. */
+function explainOptionRemoval(installation: Installation | undefined): string {
+  const settings = installation?.settings();
+  if (installation === undefined || settings === undefined)
+    return "remove the option from the worker's command line.";
+  const skein = join(installation.directory, "current", CLI_SCRIPT_PATH);
+  const flags = settings.unit === undefined ? ["--no-service"] : [];
+  const command = [skein, "install", ...flags, "--", ...listReinstallOptions(settings.options)];
+  return `run this on the node: ${command.map(quoteIfNeeded).join(" ")}`;
+}
+
+function quoteIfNeeded(word: string): string {
+  return /^[\w./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
