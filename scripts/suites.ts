@@ -363,6 +363,13 @@ const LONG: readonly Definition[] = [
     env: LONG_ENV,
   },
   {
+    name: "older stored data",
+    ...REAL,
+    mocha: ["test/released/stored-data.test.ts"],
+    parts: RELEASES.slice(1, -1).map(({ commit }) => `of ${commit.slice(0, 7)}`),
+    env: LONG_ENV,
+  },
+  {
     name: "more failures",
     ...REAL,
     mocha: [...ONLY_LONG, "test/failures/singleton.test.ts"],
