@@ -5,6 +5,7 @@ import { PARITY_PAGE, updateParityPage } from "../parity/page.ts";
 import { renderCliPage } from "./cli-page.ts";
 import { updateLabelsPage } from "./labels-page.ts";
 import { findErrorCodes, findMetrics, findVariables, readSource } from "./names.ts";
+import { RELEASES } from "./releases.ts";
 import { updateReleaseTable } from "./releases-page.ts";
 import { updateRows } from "./table-page.ts";
 
@@ -22,7 +23,7 @@ export function generatePages(): ReadonlyMap<string, string> {
   };
   return new Map([
     ["docs/reference/cli.md", renderCliPage(program)],
-    [VERSIONS_PAGE, updateReleaseTable(readFileSync(VERSIONS_PAGE, "utf8"))],
+    [VERSIONS_PAGE, updateReleaseTable(readFileSync(VERSIONS_PAGE, "utf8"), RELEASES)],
     [LABELS_PAGE, updateLabelsPage(readFileSync(LABELS_PAGE, "utf8"))],
     [PARITY_PAGE, updateParityPage(readFileSync(PARITY_PAGE, "utf8"))],
     tablePage("environment", findVariables(source)),

@@ -2,9 +2,11 @@ import { readFileSync } from "node:fs";
 import { flattenCommands, getCommandPath } from "@skein/cli/commands/shared/command";
 import { createProgram } from "@skein/cli/program";
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
+import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import { expect } from "chai";
 import { findErrorCodes, findLabels, findVariables, readSource } from "./names.ts";
 import { generatePages } from "./pages.ts";
+import { updateReleaseTable } from "./releases-page.ts";
 import { findUndescribed, updateRows } from "./table-page.ts";
 
 describe("the reference pages", () => {
@@ -52,9 +54,23 @@ describe("the reference pages", () => {
     }
   });
 
-  it("say on the page of versions which release a label needs", () => {
-    const row = /^\| 0\.14\.6 \|.*/m.exec(pages.get("docs/operations/versions.md") ?? "");
-    expect(row?.[0]).to.match(/Labels: .*`skein\.http\.basic-auth\.paths`/);
+  it("say on the page of versions which features and labels wait for all managers", () => {
+    const heading = "| Upgrade | Command version | Features |\n|---|---|---|\n";
+    const page = updateReleaseTable(`${heading}| old | row | here |\n`, [
+      { version: "1.0.0", formats: { COMMAND_VERSION: 11 } },
+      { version: "1.1.0", formats: { COMMAND_VERSION: 15 }, features: ["One", "two"] },
+    ]);
+    expect(page).to.include(`${heading}| 1.0.0 to 1.1.0 | 11 to 15 | One; two. Labels: `);
+    expect(page).to.include("`skein.http.basic-auth.paths`");
+    expect(page).not.to.include("`skein.http.redirect`");
+  });
+
+  it("have upgrade steps only from the previous release", () => {
+    const sections = pages.get("docs/operations/versions.md")?.match(/^## From .*/gm);
+    expect(sections, "Keep of older steps only the notes on stored data").to.deep.equal([
+      `## From ${PREVIOUS_RELEASE}`,
+      "## From an older release",
+    ]);
   });
 
   it("gain and lose rows with the code, and keep the descriptions", () => {

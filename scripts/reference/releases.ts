@@ -1,6 +1,6 @@
 /**
- * Every release, with its stored and wire formats and the features that depend on them. A row does
- * not change once it is released. `npm run set-version` adds the row of the next release.
+ * Every release, with its stored and wire formats. They do not change once it is released.
+ * `npm run set-version` adds the row of the next release.
  */
 
 /** Format numbers, by the name of the constant that has the number in the source. */
@@ -13,8 +13,8 @@ export interface Release {
   readonly build?: number;
   /** The formats that this release added or raised. */
   readonly formats: Formats;
-  /** What is available only once all managers run this release, in Markdown. */
-  readonly features: readonly string[];
+  /** What works only once all managers run this release, in Markdown. Last row only. */
+  readonly features?: readonly string[];
 }
 
 /** Oldest first. */
@@ -34,46 +34,13 @@ export const RELEASES: readonly Release[] = [
       DISPATCH_VERSION: 1,
       GOSSIP_VERSION: 1,
     },
-    features: ["IPv6 networks"],
   },
   {
     version: "0.1.0",
     build: 2,
     formats: { COMMAND_VERSION: 4, IMAGE_STORE_FORMAT: 1, RECORDING_FORMAT: 2, INCIDENT_FORMAT: 1 },
-    features: [
-      "Images and `Placement.Platforms`",
-      "singletons",
-      "`--ip-range` and `--aux-address`",
-      "addresses on `ingress`, which existing services get at the switch",
-      "`rslave` bind mounts, which existing services get at their next update, with new tasks",
-    ],
   },
-  {
-    version: "0.2.0",
-    formats: { COMMAND_VERSION: 7, STEP_FORMAT: 2 },
-    features: [
-      "[Keeping tasks that are suspect](../reference/failures.md), and the related changes to updates",
-      "changing `--dispatcher-heartbeat`",
-      "a `ForceUpdate` above 2^53 - 1",
-      "domains",
-      "alerts",
-      "scheduled backups",
-      "read-only certificates",
-      "`skein service run`",
-      "updates that wait for `depends_on`",
-      "reserved nodes",
-      "`--publish-addr`, `--snapshot-interval` and `--default-addr-pool-mask-length`",
-      "standalone containers on overlay networks",
-      "`--network host` and `seccomp=unconfined` for services",
-      "volume options and the MTU option",
-      "labels named `constructor` or `prototype`",
-      "Docker's rules for `HOST`, `PORT` and the owners of secrets in new services",
-      "a job's last success",
-      "low disk space and failed machine checks in `skein status`",
-      "a starting task's health check output",
-      "a service's versions keep their numbers when its history drops old ones",
-    ],
-  },
+  { version: "0.2.0", formats: { COMMAND_VERSION: 7, STEP_FORMAT: 2 } },
   {
     version: "0.9.0",
     formats: {
@@ -84,66 +51,10 @@ export const RELEASES: readonly Release[] = [
       VOLUME_INDEX_FORMAT: 1,
       STANDBY_FORMAT: 1,
     },
-    features: [
-      "Codes of task errors and warnings, stored beside their texts",
-      "the table of volumes",
-      "ports on a loopback address",
-      "the paths beside a Compose file on a remote cluster",
-      "a volume's `subpath`",
-      "the tmpfs options `exec`, `uid` and `gid`",
-      "internal networks on the loopback plane",
-      "waiting for open requests before the stop signal",
-      "holding a stack's changes for a running job",
-      "no `HOST` and `PORT` for Docker's images in a stack",
-      "snapshots of volumes",
-      "off-site backups of volumes",
-      "moving, promoting and restoring a volume through the leader",
-      "the labels for prefixes, passwords, response headers and redirects",
-      "domains for several ports",
-      "the settings for proxies in front, the self-check and renewal",
-    ],
   },
-  {
-    version: "0.14.6",
-    formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 },
-    features: [
-      "A password for some of a service's paths",
-      "backups of every volume without a label",
-      "moving a standby that fails",
-      "reports of an older disk, of lost backups and of data outside named volumes",
-      "the defaults of new services",
-      "the labels for request bodies and the proxy address",
-      "dots in service names",
-      "the stored reason of a failed update",
-      "the balancing policy `prefer-local`",
-    ],
-  },
-  {
-    version: "0.15.0",
-    formats: { COMMAND_VERSION: 16 },
-    features: [
-      "Trials of new versions",
-      "the outcomes of revisions, and the automatic rollback of a failed deployment",
-      "the eviction of images",
-      "updates that wait for their images",
-      "standbys that go with their volumes",
-      "monitor periods that count from the entry into rotation",
-      "reports of data that an ended task left behind",
-    ],
-  },
-  {
-    version: "0.16.0",
-    formats: { COMMAND_VERSION: 17 },
-    features: [
-      "Deployments that are judged by their site",
-      "automatic rollbacks past an untouched volume",
-      "going forward again after an automatic rollback",
-      "[changes by hand that join a deployment](../reference/deployments.md)",
-      "a repeated `stack rollback` that joins the first",
-      "the order of two deployments",
-      "a rename that keeps its port during a migration",
-    ],
-  },
+  { version: "0.14.6", formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 } },
+  { version: "0.15.0", formats: { COMMAND_VERSION: 16 } },
+  { version: "0.16.0", formats: { COMMAND_VERSION: 17 } },
   { version: "0.17.0", formats: {}, features: [] },
 ];
 

@@ -32,6 +32,7 @@ describe("a change of the version", () => {
       "## 99.1.0",
       `## From ${released}`,
       "tar -xzf skein-99.1.0.tgz",
+      "tar -xzf skein-99.1.0.tgz",
     ]);
   });
 

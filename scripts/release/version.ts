@@ -20,8 +20,8 @@ const EDITS: Readonly<Record<string, Edit>> = {
   "scripts/reference/releases.ts": editReleaseTable,
   "CHANGELOG.md": (text, { released, current, next }) =>
     current === released ? addSection(text, next) : text.replace(`## ${current}\n`, `## ${next}\n`),
-  "docs/operations/versions.md": (text, { released, current }) =>
-    current === released ? addSection(text, `From ${released}`) : text,
+  "docs/operations/versions.md": (text, versions) =>
+    editTarballNames(beginUpgradeSteps(text, versions), versions),
 };
 
 /** Other pages have the version only in the name of the package's tarball. */
@@ -50,6 +50,10 @@ function editManifest(text: string, { next }: Versions): string {
 function editReleaseTable(text: string, { released, current, next }: Versions): string {
   if (current !== released) return text.replace(`version: "${current}"`, `version: "${next}"`);
   return text.replace(/^\];$/m, `  { version: "${next}", formats: {}, features: [] },\n];`);
+}
+
+function beginUpgradeSteps(page: string, { released, current }: Versions): string {
+  return current === released ? addSection(page, `From ${released}`) : page;
 }
 
 function editTarballNames(text: string, { current, next }: Versions): string {
