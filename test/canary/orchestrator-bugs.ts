@@ -23,7 +23,7 @@ export const ORCHESTRATOR_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: `${ORCHESTRATOR}/restart.ts`,
-        from: 'const isKept = suspicion !== undefined && hasFeature(view.cluster, "fallbacks");',
+        from: "const isKept = suspicion !== undefined;",
         to: "const isKept = false;",
       },
     ],

@@ -15,10 +15,10 @@ describe("engine-api: the budget", () => {
   });
   afterEach(() => cluster.close());
 
-  /** Makes every listing of secrets block the event loop. Controllers do not list them. */
-  function slowSecretLists(onList: () => void): void {
-    const { secrets } = cluster.store.view;
-    secrets.list = () => {
+  /** Makes every listing of configs block the event loop. Controllers do not list them. */
+  function slowConfigLists(onList: () => void): void {
+    const { configs } = cluster.store.view;
+    configs.list = () => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, COST_MS);
       onList();
       return [];
@@ -27,7 +27,7 @@ describe("engine-api: the budget", () => {
 
   it("under a flood of lists, serves timers and other routes, and rejects the excess", async () => {
     let [lists, inTurn, mostInTurn] = [0, 0, 0];
-    slowSecretLists(() => {
+    slowConfigLists(() => {
       lists += 1;
       inTurn += 1;
       mostInTurn = Math.max(mostInTurn, inTurn);
@@ -46,7 +46,7 @@ describe("engine-api: the budget", () => {
         for (const release of held) release();
       });
     const flood = Array.from({ length: count }, (_, at) =>
-      requestApi(socket(at % 2), "GET /secrets"),
+      requestApi(socket(at % 2), "GET /configs"),
     );
     await Promise.race(flood);
     const others = await Promise.all([
@@ -55,7 +55,7 @@ describe("engine-api: the budget", () => {
       requestApi(socket(1), "POST /configs/create", { body: { Name: "one", Data: "eA==" } }),
     ]);
     const listsBefore = lists;
-    const patient = new ApiClient([socket(1)]).call({ method: "GET", path: "/secrets" });
+    const patient = new ApiClient([socket(1)]).call({ method: "GET", path: "/configs" });
     const responses = await Promise.all(flood);
     clearInterval(timer);
 
@@ -67,7 +67,7 @@ describe("engine-api: the budget", () => {
       const failed = responses.filter(({ status }, index) => index % 2 === at && status !== 200);
       const seen = failed.map(({ status, headers }) => `${status} ${headers["retry-after"]}`);
       expect(new Set(seen), `at manager ${at}`).to.deep.equal(new Set(["503 1"]));
-      expect(failed[0]?.message).to.match(/too many secret-list requests are waiting at manager-1/);
+      expect(failed[0]?.message).to.match(/too many config-list requests are waiting at manager-1/);
     }
     expect(cluster.managers[0]?.counts.get("skein_api_rejected_total")).to.be.above(0);
     expect(await patient).to.deep.equal({ ok: true, value: [] });

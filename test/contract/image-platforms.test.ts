@@ -1,27 +1,24 @@
 /** Images in a cluster of two architectures: where their tasks go, and which writes are refused. */
-import { duplexPair } from "node:stream";
 import { applyUpdateFlags } from "@skein/cli/commands/service/service";
 import { nodeId } from "@skein/common/ids";
 import { isTerminal } from "@skein/common/model/task-state";
-import { ok } from "@skein/common/result";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { describeNode, joinNode } from "@skein/manager/store/testing";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
 import { computeDigest } from "../support/image.ts";
-import { pause, until } from "../support/wait.ts";
+import { until } from "../support/wait.ts";
 
 const IMAGES = { x86: ["amd64"], arm: ["arm64"], both: ["amd64", "arm64"], s390: ["s390x"] };
 const GLOBAL = { Mode: { Global: {} } };
 
 describe("the platforms of images", () => {
   let cluster: FakeCluster;
-  beforeEach(() => start(COMMAND_VERSION));
+  beforeEach(() => start());
   afterEach(() => cluster.close());
 
-  async function start(version: number): Promise<void> {
-    cluster = await FakeCluster.start(1, 0, version);
+  async function start(): Promise<void> {
+    cluster = await FakeCluster.start(1, 0);
     setAvailability("manager-1", "drain");
     join("intel", "x86_64");
     join("pi", "aarch64");
@@ -176,29 +173,6 @@ describe("the platforms of images", () => {
     // That CLI sends an empty architecture for 32-bit ARM.
     expect(await update(spec("x86", {}, { Platforms: [{ OS: "linux" }] }))).to.equal("");
     await expectNodes(["intel", "intel"]);
-  });
-
-  it("select the nodes that prefetch before the write, while an older manager runs", async () => {
-    await cluster.close();
-    await start(15);
-    const { view } = cluster.store;
-    cluster.images = { read: async () => ({ images: view.images.list(), platforms: [] }) } as never;
-    const seen: string[] = [];
-    cluster.dialNode = (node) => {
-      const [near, far] = duplexPair();
-      far.once("data", async (request) => {
-        await pause(100);
-        seen.push(`${node} ${web("app_a").spec.task.process.image} ${request}`);
-        far.end("HTTP/1.1 200 OK\r\n\r\n{}");
-      });
-      return ok(near);
-    };
-
-    for (const image of ["x86", "x86", "both"]) expect(await deploy({ a: { image } })).to.equal("");
-    expect(seen).to.have.length(1);
-    expect(seen[0])
-      .to.match(/^intel x86/)
-      .and.include(`${computeDigest(Buffer.from("both"))}/unpack`);
   });
 
   it("refuse a whole stack for one service, and write nothing", async () => {

@@ -9,9 +9,9 @@ import { accepted, LabelCluster, toBase64, USERS } from "./support/label-cluster
 
 let cluster: LabelCluster;
 
-function useCluster(version?: number): void {
+function useCluster(): void {
   beforeEach(async () => {
-    cluster = await LabelCluster.start(version);
+    cluster = await LabelCluster.start();
   });
   afterEach(() => cluster.fake.close());
 }
@@ -115,31 +115,6 @@ describe("the cluster's settings", () => {
     }
     await accepted(updateSwarm({ Labels: Object.fromEntries(rows.map(([name]) => [name, ""])) }));
     expect((await read()).Labels).to.deep.equal({});
-  });
-});
-
-describe("a label that an older manager lacks", () => {
-  useCluster(10);
-
-  it("is refused, unless it is removed", async () => {
-    await accepted(cluster.deploy({}));
-    const responses = [
-      await updateSwarm({ Labels: { "skein.acme.self-check": "require" } }),
-      await cluster.deploy({ "skein.http.response-header.A": "b" }),
-      await cluster.deploy({ "skein.lb.policy": "prefer-local" }),
-      await cluster.update({ "skein.lb.policy": "prefer-local" }),
-    ];
-    for (const { status, text } of responses) {
-      expect(`${status} ${text}`).to.match(/^501 .*a manager runs an earlier release/s);
-    }
-    await accepted(
-      updateSwarm({ Labels: { "skein.acme.self-check": "", "skein.acme.email": "a@b.example" } }),
-    );
-    expect(cluster.fake.store.view.cluster?.labels).to.not.have.property("skein.acme.self-check");
-  });
-
-  it("is accepted with a value that the manager has", async () => {
-    await accepted(cluster.deploy({ "skein.lb.policy": "least-connections" }));
   });
 });
 

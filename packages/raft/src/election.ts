@@ -136,8 +136,8 @@ export function receivePreVote(
  * would become candidates. So the one with the shorter log, or else the higher id, withdraws.
  */
 function yieldsTo(state: RaftState, from: RaftId, request: RaftMessageOf<"pre-vote">): boolean {
-  const { role, log, limits } = state;
-  if (role.kind !== "pre-candidate" || !role.force || limits.breaksTies !== true) return false;
+  const { role, log } = state;
+  if (role.kind !== "pre-candidate" || !role.force) return false;
   const isEqual = request.lastTerm === log.lastTerm && request.lastIndex === log.last;
   return request.force && (!isEqual || compareIds(from, state.id) < 0);
 }
@@ -164,8 +164,8 @@ export function receivePreVoteResponse(
  * A vote that is missing then was lost and not slow, so the candidate need not wait out its slack.
  */
 export function retryVoteRequest(state: RaftState, voter: RaftId): void {
-  const { role, slack, limits } = state;
-  if (role.kind !== "candidate" || slack.electionMs === 0 || limits.retriesVotes !== true) return;
+  const { role, slack } = state;
+  if (role.kind !== "candidate" || slack.electionMs === 0) return;
 
   // The first requests leave when the candidate's own vote is durable.
   const isAwaited = role.votes.has(state.id) && !role.votes.has(voter);

@@ -14,10 +14,6 @@ export interface RaftTiming {
   readonly electionSlackMsMax: number;
   readonly contactSlackMsMax: number;
   readonly leaderGoneJitterMs: number;
-  /** Absent in the recordings of earlier releases, whose pre-candidates never withdrew. */
-  readonly breaksTies?: boolean;
-  /** Absent in the recordings of earlier releases, whose candidates asked each voter once. */
-  readonly retriesVotes?: boolean;
   readonly stallMs: number;
   readonly flushMs: number;
   readonly commitNoticeMs: number;
@@ -52,8 +48,6 @@ const defaults: RaftLimits = {
   electionSlackMsMax: RAFT_ELECTION_SLACK_MS_MAX,
   contactSlackMsMax: RAFT_CONTACT_SLACK_MS_MAX,
   leaderGoneJitterMs: limits.RAFT_LEADER_GONE_JITTER_MS,
-  breaksTies: true,
-  retriesVotes: true,
   stallMs: limits.RAFT_TIMER_LATE_MS,
   flushMs: limits.RAFT_FLUSH_MS,
   commitNoticeMs: limits.RAFT_COMMIT_NOTICE_MS,

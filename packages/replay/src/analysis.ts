@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from "@skein/common/error-message";
+import { isBelowFloor } from "@skein/common/model/version-floor";
 import type { Incident, StoreHistory } from "@skein/common/recording/incident";
 import { type RecordingChunk, splitRecording } from "./chunks.ts";
 import { createReplayerFactories, getStoreCoverage } from "./machines.ts";
@@ -84,6 +85,11 @@ function analyzeChunk(chunk: RecordingChunk, start: ReplayerFactory | undefined)
     if (outcome.length !== recorded.length || outcome.some((value, i) => value !== recorded[i])) {
       const what = lines()[0] ?? markers[0]?.text;
       return { steps, difference: `its step ${index + 1} has a different result (${what})` };
+    }
+    // This version's invariants may ask for what an old release never kept. A crash has no outcome.
+    const broken = outcome.length > 0 ? markers.find(({ kind }) => kind === "fault") : undefined;
+    if (broken !== undefined && isBelowFloor(chunk.version)) {
+      return { steps, difference: `in this version, its step ${index + 1} ${broken.text}` };
     }
     steps.push({ cursor, index, wall: at + chunk.clock.offsetMs, markers, sent, received });
   }

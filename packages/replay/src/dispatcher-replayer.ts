@@ -37,7 +37,7 @@ export class DispatcherReplayer implements StateMachineReplayer {
   readonly #nodes = new Map<number, NodeId>();
   /** The store's changes that the dispatcher has not received, by index. */
   readonly #changes = new Map<number, readonly RowChange[]>();
-  /** The indexes of those that it must still receive. Earlier releases sent it all. */
+  /** The indexes of those that it must still receive. */
   readonly #undelivered = new Set<number>();
 
   constructor(state: unknown, draws: RecordedRandom, history: StoreHistory) {

@@ -2,7 +2,6 @@
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Labels } from "@skein/common/model/labels/row";
-import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../../support/api-client.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
@@ -34,8 +33,8 @@ export class LabelCluster {
     this.fake = fake;
   }
 
-  static async start(version = COMMAND_VERSION): Promise<LabelCluster> {
-    return new LabelCluster(await FakeCluster.start(1, 0, version));
+  static async start(): Promise<LabelCluster> {
+    return new LabelCluster(await FakeCluster.start(1, 0));
   }
 
   get web() {

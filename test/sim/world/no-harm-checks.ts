@@ -7,7 +7,6 @@
  */
 import { assert } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { isSingleton } from "@skein/common/model/singleton";
 import { slotKey, type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -54,9 +53,7 @@ export class NoHarmChecks {
       const { constraints = [] } = view.services.get(task.serviceId)?.spec.task ?? {};
       if (node.spec.availability === "drain" || constraints.length > 0) this.#moved.add(task.id);
       const isDown = node.status.state === "down";
-      // A new cluster has command version 1 until its leader has heard from every manager.
-      const isEarly = !hasFeature(view.cluster, "fallbacks");
-      if (isDown && (isEarly || node.status.cause === "stopped")) this.#moved.add(task.id);
+      if (isDown && node.status.cause === "stopped") this.#moved.add(task.id);
       if (isDown) this.#suspects.add(task.id);
       else if (isCurrent && this.#suspects.delete(task.id)) this.#survivors += 1;
       if (isCurrent) this.#replaced.delete(task.id);

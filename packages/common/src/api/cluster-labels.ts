@@ -36,7 +36,7 @@ export function mergeClusterLabels(current: Labels, sent: Labels = {}): Checked<
   );
 }
 
-export function pickChangedLabels(before: Labels, after: Labels): Labels {
+function pickChangedLabels(before: Labels, after: Labels): Labels {
   return Object.fromEntries(Object.entries(after).filter(([name, text]) => text !== before[name]));
 }
 

@@ -150,7 +150,7 @@ export function buildNetworkCreate(
   body: unknown,
   newId: string,
 ): Checked<NetworkWrite> {
-  const read = readNetworkSpec(body, view.cluster ?? { plane: "loopback", clusterVersion: 0 });
+  const read = readNetworkSpec(body, view.cluster ?? { plane: "loopback" });
   if (!read.ok) return read;
   const { spec, warnings } = read.value;
   return ok({ command: { kind: "create-network", networkId: networkId(newId), spec }, warnings });

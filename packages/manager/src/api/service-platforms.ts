@@ -27,9 +27,7 @@ export function findPlatformError(view: ClusterView, spec: ServiceSpec): string 
   const nodes = view.nodes
     .list()
     .filter((node) => copies.length === 0 || copies.some(({ nodeId }) => nodeId === node.id))
-    .filter(
-      (node) => acceptsNewTask(view, node, constraints) && !findUnmetConstraint(constraints, node),
-    );
+    .filter((node) => acceptsNewTask(node, constraints) && !findUnmetConstraint(constraints, node));
   if (nodes.length === 0 || nodes.some((node) => mayHavePlatform(node, platforms)))
     return undefined;
   const found = [...new Set(nodes.map(({ description }) => formatPlatform(description)))].join(

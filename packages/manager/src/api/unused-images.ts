@@ -8,7 +8,6 @@
  */
 import type { ImageCatalog } from "@skein/common/image/catalog";
 import { formatRepository, parseImageReference } from "@skein/common/image/reference";
-import { hasFeature } from "@skein/common/model/features";
 import type { Image } from "@skein/common/model/image";
 import { isBundleVersionUsed } from "../store/bundle-uses.ts";
 import { type Evictable, listUnneeded } from "../store/evictable.ts";
@@ -78,7 +77,6 @@ export function listEvictable(
   view: ClusterView,
   { wall, running, deployedAt }: EvictionContext,
 ): readonly Evictable[] {
-  if (!hasFeature(view.cluster, "eviction")) return [];
   const { images, usersOf } = buildImageCatalog(view);
   const containers = withImageUsers({ images, usersOf: () => [] }, running);
   const awaitsDeploy = ({ id, name, at }: Evictable): boolean =>

@@ -1,7 +1,6 @@
 /** What is off site and what is not, as `skein backup --status` shows it. */
 
 import { nextCronTime } from "@skein/common/cron";
-import { hasFeature } from "@skein/common/model/features";
 import { readLabel } from "@skein/common/model/labels/read";
 import type { Node } from "@skein/common/model/node";
 import type { OffsiteItem, OffsiteResponse } from "@skein/common/model/offsite";
@@ -34,14 +33,14 @@ export function describeOffsite(
     const progress = set && input.findProgress(set.id);
     return { ...item, ...(progress && { progress }) };
   });
-  const coverage = hasFeature(view.cluster, "backupChecks") && { coverage: readCoverage(view) };
+  const coverage = readCoverage(view);
   if (plan === undefined) {
     return {
       schedule: null,
       cluster: { state: "off", ...latest },
       managers: [],
       volumes,
-      ...coverage,
+      coverage,
     };
   }
   const managers = view.nodes.list().filter(({ manager }) => manager !== undefined);
@@ -64,7 +63,7 @@ export function describeOffsite(
       .filter((node) => node !== leader)
       .map((node) => ({ name: nodeName(node), ...describeManager(node) })),
     volumes,
-    ...coverage,
+    coverage,
   };
 }
 

@@ -4,7 +4,6 @@
  */
 import { NO_LEADER_MESSAGE } from "@skein/common/api/api-version";
 import { formatPlatform } from "@skein/common/image/manifest";
-import { hasFeature } from "@skein/common/model/features";
 import { type ImageChange, NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
 import type { BlobStore } from "@skein/common/system/bundle/blob-store";
 import { HOST_PLATFORM } from "@skein/common/system/image/documents";
@@ -45,15 +44,6 @@ export class ClusterImageStore implements ImageStore {
   }
 
   async change(change: ImageChange): Promise<void> {
-    // Images need a recent command version, which a new cluster enables just after its first
-    // election.
-    if (!(await waitUntil(async () => hasFeature(this.#manager.view.cluster, "images")))) {
-      throw new ImageError(
-        503,
-        "a manager is too old for images, or down since the upgrade\n" +
-          "Upgrade and start every manager.",
-      );
-    }
     // Replicate the largest blobs first: other managers soon delete a blob that no row refers to.
     const blobs =
       change.action === "put" ? change.image.blobs.toSorted((a, b) => b.size - a.size) : [];
@@ -61,9 +51,7 @@ export class ClusterImageStore implements ImageStore {
       const replicated = await this.#bundles.awaitMajority(digest, "keep");
       if (!replicated.ok) throw new ImageError(503, `only ${replicated.error}`);
     });
-    // Until every manager knows the mark, an image counts as the user's.
-    const isMarkKnown = hasFeature(this.#manager.view.cluster, "eviction");
-    const body = JSON.stringify(isMarkKnown ? change : { ...change, isTransient: undefined });
+    const body = JSON.stringify(change);
     // The API forwards the change to the leader, and retries it safely if the leader changes.
     (await requestLocalManager(this.#apiSocket, "/skein/v1/images", [body])).resume();
   }

@@ -6,7 +6,6 @@
  * that the node wants, so a newer one replaces the one that waits.
  */
 import type { NodeId } from "@skein/common/ids";
-import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
 import type { ProposalCallback } from "../replication/proposals.ts";
 import type { Command, CommandResult } from "../store/command.ts";
@@ -37,14 +36,8 @@ export class AttachmentServer {
   request(nodeId: NodeId, call: AttachmentCall, respond: Respond): void {
     const { view } = this.#deps;
     const { sequence } = call;
-    const isSupported = hasFeature(view.cluster, "attachments");
     if (call.kind === "find-network") {
-      const found = findNetwork(view, call.reference);
-      const result = isSupported || !("network" in found) ? found : { error: OLD_MANAGER };
-      respond({ kind: "network-found", sequence, ...result });
-    } else if (!isSupported) {
-      const refused = call.attachments.map(({ id }) => ({ item: id, reason: OLD_MANAGER }));
-      respond({ kind: "attached", sequence, granted: [], refused });
+      respond({ kind: "network-found", sequence, ...findNetwork(view, call.reference) });
     } else if (this.#busy.has(nodeId)) {
       this.#busy.set(nodeId, () => this.#propose(nodeId, call, respond));
     } else this.#propose(nodeId, call, respond);

@@ -77,7 +77,7 @@ export function restoreRaft(state: unknown, random: Random): RaftMachine {
     outside: { log, random },
   }) as RaftMachineParts;
   if (!Object.hasOwn(parts.state, "slack")) {
-    // An earlier release recorded this state. Its timeouts were fixed.
+    // A saved incident may lack this part. Its timeouts were fixed.
     const limits = { ...parts.state.limits, electionSlackMsMax: 0, contactSlackMsMax: 0 };
     Object.assign(parts.state, { slack: createTimeoutSlack(), limits });
   }

@@ -8,15 +8,14 @@ import { FEATURES } from "@skein/common/model/features";
 import { listLabelFeatures } from "@skein/common/model/labels/read";
 import { fail, ok, type Result } from "@skein/common/result";
 import { RAFT_ENTRY_BYTES_MAX } from "@skein/raft/limits";
-import type { Command } from "../store/command.ts";
+import type { Command, CommandError } from "../store/command.ts";
 import {
   COMMAND_VERSION,
   listWrittenSpecs,
   requiredCommandVersion,
-  stripNewerFields,
 } from "../store/command-version.ts";
 import { encodeCheckedEnvelope } from "../store/envelope.ts";
-import { changeTooLarge, invalidCommand, unsupportedCommandVersion } from "../store/errors.ts";
+import { changeTooLarge, invalidCommand, managerTooOld } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { ReplicationError } from "./errors.ts";
 
@@ -31,15 +30,14 @@ export function encodeCommand(
   command: Command,
   { time, wall, request }: CommandMetadata,
 ): Result<Uint8Array, ReplicationError> {
-  // The first managers of a cluster run one build, so it has every feature from its first entry.
-  const version = view.cluster?.clusterVersion ?? COMMAND_VERSION;
-  const needed = versionToPropose(command);
-  if (needed > version) return fail(unsupportedCommandVersion(needed, version).error);
-  const known = stripNewerFields(command, version);
+  const tooNew = findVersionError(view, command);
+  if (tooNew !== undefined) return fail(tooNew);
+
+  const version = getClusterVersion(view);
   const encoded = encodeCheckedEnvelope(
     request === undefined
-      ? { version, time, wall, command: known }
-      : { version, time, wall, command: known, request },
+      ? { version, time, wall, command }
+      : { version, time, wall, command, request },
   );
   if (!encoded.ok) return fail(invalidCommand(command.kind, encoded.error.reason).error);
   const data = encoded.value;
@@ -47,15 +45,24 @@ export function encodeCommand(
   return fail(changeTooLarge(data.length, RAFT_ENTRY_BYTES_MAX).error);
 }
 
+/** The first managers of a cluster run one build, so it has every feature from its first entry. */
+function getClusterVersion({ cluster }: ClusterView): number {
+  return cluster?.clusterVersion ?? COMMAND_VERSION;
+}
+
 /**
- * The cluster version that a leader needs to propose a command. `apply` must not use this function:
- * an earlier release stores a singleton's label like any other label, and all replicas must behave
- * the same.
+ * The one gate for features that a manager of the previous release lacks. Labels count only here:
+ * `apply` stores a label that it does not know like any other.
  */
-export function versionToPropose(command: Command): number {
-  const needed = listWrittenSpecs(command).flatMap(({ name, labels }) => [
-    name.includes(".") ? FEATURES.dottedNames : 0,
-    ...listLabelFeatures(labels, "service").map(({ feature }) => FEATURES[feature]),
-  ]);
-  return Math.max(requiredCommandVersion(command), ...needed);
+export function findVersionError(view: ClusterView, command: Command): CommandError | undefined {
+  const labels = listWrittenSpecs(command).flatMap(({ labels }) =>
+    listLabelFeatures(labels, "service"),
+  );
+  if (command.kind === "set-trust") labels.push(...listLabelFeatures(command.labels, "cluster"));
+
+  const version = getClusterVersion(view);
+  const label = labels.find(({ feature }) => FEATURES[feature] > version);
+  if (label !== undefined) return managerTooOld(`set the label ${label.name}`).error;
+  if (requiredCommandVersion(command) > version) return managerTooOld("make this change").error;
+  return undefined;
 }

@@ -3,8 +3,8 @@ import type { Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { expect } from "chai";
-import type { CommandOf } from "./command.ts";
-import { getSettingsCommandVersion, requiredCommandVersion } from "./command-version.ts";
+import type { Command, CommandOf } from "./command.ts";
+import { requiredCommandVersion } from "./command-version.ts";
 import { createService, serviceSpec, updateService } from "./testing.ts";
 
 type Change<T> = readonly [version: number, apply: (value: T) => T];
@@ -83,6 +83,7 @@ describe("the version that a command needs", () => {
 
   it("is the highest of the cluster's settings", () => {
     const settings = [{}, { heartbeatMs: 0 }, { heartbeatMs: 1, subnetBits: 24 }];
-    expect(settings.map(getSettingsCommandVersion)).to.deep.equal([1, 5, 6]);
+    const commands = settings.map((set) => ({ kind: "set-trust", ...set }) as Command);
+    expect(commands.map(requiredCommandVersion)).to.deep.equal([1, 5, 6]);
   });
 });

@@ -7,7 +7,6 @@ import { FEATURES, type Feature } from "@skein/common/model/features";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
-import type { TaskStatus } from "@skein/common/model/task";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
@@ -52,7 +51,7 @@ const LATER_SETTINGS = [
 export type NewerSettings = Pick<CommandOf<"set-trust">, (typeof LATER_SETTINGS)[number][0]>;
 
 /** The minimum cluster version for a change of these settings. */
-export function getSettingsCommandVersion(settings: NewerSettings): number {
+function getSettingsCommandVersion(settings: NewerSettings): number {
   const used = LATER_SETTINGS.filter(([name]) => settings[name] !== undefined);
   return Math.max(COMMAND_VERSION_FIRST, ...used.map(([, feature]) => FEATURES[feature]));
 }
@@ -164,59 +163,4 @@ export function requiredCommandVersion(command: Command): number {
   if (command.kind === "set-trust") return Math.max(version, getSettingsCommandVersion(command));
   if (command.kind !== "write-stack") return version;
   return Math.max(version, ...command.steps.map(requiredCommandVersion));
-}
-
-function stripStatus(reported: TaskStatus, version: number): TaskStatus {
-  const { machineLost: _lost, restartedLocally: _restarted, ...coded } = reported;
-  if (version >= FEATURES.messageCodes) return coded;
-  const { errorCode: _error, outOfMemory: _outOfMemory, ...rest } = coded;
-  const { warningCode: _warning, warningPorts: _ports, ...known } = rest;
-  if (version >= FEATURES.healthOutput) return known;
-  const { output: _output, ...status } = known;
-  return status;
-}
-
-/**
- * Strips what older versions do not know about a node or a task. Rejecting it would lose the whole
- * change.
- */
-export function stripNewerFields(command: Command, version: number): Command {
-  if (command.kind === "report-tasks" && version < FEATURES.typedCauses) {
-    const items = command.items.map(({ taskId, status }) => ({
-      taskId,
-      status: stripStatus(status, version),
-    }));
-    return { ...command, items };
-  }
-  if (command.kind === "explain-tasks" && version < FEATURES.messageCodes) {
-    return { ...command, items: command.items.map(({ taskId, error }) => ({ taskId, error })) };
-  }
-  if (command.kind === "set-update-status" && version < FEATURES.trials) {
-    const { cause: _cause, ...explained } = command.status;
-    if (version >= FEATURES.realPrograms) return { ...command, status: explained };
-    const { reason: _reason, ...named } = explained;
-    const { failedTask: _failedTask, ...status } = named;
-    return { ...command, status: version < FEATURES.failedTask ? status : named };
-  }
-  if (command.kind === "fill-slots" && version < FEATURES.typedCauses) {
-    return {
-      ...command,
-      items: command.items.map(({ stoppedLocally: _stopped, ...item }) => item),
-    };
-  }
-  if (command.kind === "set-node-state" && version < FEATURES.typedCauses) {
-    const { keepsExiting: _exits, ...caused } = command;
-    const { cause: _cause, ...known } = caused;
-    return version < FEATURES.fallbacks ? known : caused;
-  }
-  if (command.kind !== "join-node" && command.kind !== "describe-node") return command;
-  if (version >= FEATURES.retiredMounts) return command;
-  const { retiredMounts: _retired, diskReserve: _reserve, ...checked } = command.description;
-  if (version >= FEATURES.backupChecks) return { ...command, description: checked };
-  const { mounts: _mounts, ...older } = checked;
-  if (version >= FEATURES.machineFaults) return { ...command, description: older };
-  const { diskLow: _diskLow, faults: _faults, ...known } = older;
-  if (version >= FEATURES.diskFull) return { ...command, description: known };
-  const { diskFull: _diskFull, ...description } = known;
-  return { ...command, description };
 }

@@ -9,8 +9,8 @@ import { port, serviceSpec } from "./testing.ts";
 const { process: PROCESS } = serviceSpec("web").task;
 
 /** A service in the middle of a stop-first update. Its old task has not ended. */
-function updating(shape: ServiceShape = {}, commandVersion?: number) {
-  const cluster = new SmallCluster(5, commandVersion);
+function updating(shape: ServiceShape = {}) {
+  const cluster = new SmallCluster();
   cluster.join("w1");
   cluster.create("web", { replicas: 1, ports: [port(8080)], ...shape });
   cluster.converge();
@@ -39,9 +39,8 @@ describe("the wait for a task's open requests", () => {
     expect(withLabel("1h")).to.deep.equal([10_000, 30_000]);
   });
 
-  it("does not apply without a port, or while a manager is older", () => {
+  it("does not apply without a port", () => {
     expect(updating({ ports: [] }).times).to.deep.equal([undefined, 20_000]);
-    expect(updating({}, 9).times).to.deep.equal([undefined, 20_000]);
   });
 
   it("does not apply to a singleton", () => {

@@ -1,6 +1,5 @@
 /** How long a task that must stop may wait for its open HTTP requests before its stop signal. */
 import { readStoredDuration } from "@skein/common/model/duration-label";
-import { hasFeature } from "@skein/common/model/features";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { resolveStopGraceMs } from "./task-version.ts";
@@ -11,7 +10,6 @@ import type { ClusterView } from "./view.ts";
  * A singleton never waits: its lease is renewed only for the grace period.
  */
 export function resolveDrainTimeoutMs(view: ClusterView, task: Task): number {
-  if (!hasFeature(view.cluster, "drainTimeout")) return 0;
   const service = view.services.get(task.serviceId);
   if (service === undefined || service.removed === true || isSingleton(task.spec)) return 0;
   if (!task.ports.some(({ protocol }) => protocol === "tcp")) return 0;

@@ -235,6 +235,12 @@ export function unsupportedCommandVersion(version: number, supported: number) {
   );
 }
 
+/** `action` follows "Cannot". */
+export function managerTooOld(action: string) {
+  const reason = "a manager runs an earlier release\nRun: skein upgrade";
+  return rejectCommand("newer-version", `Cannot ${action}: ${reason}`);
+}
+
 export function invalidCommand(kind: string, reason: string) {
   const problem = reason.replace(/^command\./, "").slice(0, 300);
   return rejectCommand("invalid-command", `Cannot store ${kind}: ${problem}; correct this value`);

@@ -19,7 +19,7 @@ function read(name: string): Recorded {
   return JSON.parse(readFileSync(new URL(name, FOLDER), "utf8")) as Recorded;
 }
 
-/** The recording of a released command version is never rewritten. */
+/** The log of a released command version is never rewritten. */
 const NAMES = readdirSync(FOLDER).filter((file) => file.endsWith(".json"));
 
 for (const name of NAMES) {

@@ -46,7 +46,6 @@ import {
 import type { ReplicationAccess } from "../replication/shell/access.ts";
 import { diffNewerSettings } from "../store/apply/cluster.ts";
 import type { CommandOf } from "../store/command.ts";
-import { getSettingsCommandVersion } from "../store/command-version.ts";
 import type { ClusterView } from "../store/view.ts";
 import { forwardCaRequest } from "./forward-request.ts";
 import { deriveNodeId, issueNodeCertificate, verifyKeyProof } from "./issue.ts";
@@ -380,8 +379,6 @@ export class CaServer {
     if (authority === undefined) return;
     const { cluster } = backend.view;
     const newer = diffNewerSettings(cluster, authority);
-    // A new cluster raises its version in a moment. That change calls this method again.
-    if ((cluster?.clusterVersion ?? 0) < getSettingsCommandVersion(newer)) return;
     this.#isBootstrapping = true;
     const trust = firstTrust(authority, this.keyring);
     const command = (value: ClusterTrust): CommandOf<"set-trust"> => ({

@@ -6,7 +6,7 @@ import { InvalidArgumentError } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { CommandError, printNotice } from "../shared/target.ts";
+import { CommandError } from "../shared/target.ts";
 
 export interface IngressFlags {
   readonly trustedProxies?: string;
@@ -57,14 +57,6 @@ export async function requireIngressSettings(api: ApiClient, what: string): Prom
   const probe = await tryCallRoute(api, "GET /skein/v1/backup/offsite");
   if (probe.ok || probe.error.status !== 404) return;
   throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
-}
-
-export async function warnOfIgnoredSettings(api: ApiClient): Promise<void> {
-  const status = await tryCallRoute(api, "GET /skein/v1/status");
-  const problems = status.ok && "problems" in status.value ? status.value.problems : [];
-  for (const { kind, object, problem, remedy } of problems) {
-    if (kind === "setting-ignored") printNotice(`${object}: ${problem}. Run: ${remedy}`);
-  }
 }
 
 function collectList(value: string, previous = ""): string {

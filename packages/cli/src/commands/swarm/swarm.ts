@@ -37,7 +37,6 @@ import {
   type IngressFlags,
   requireIngressSettings,
   toIngressLabels,
-  warnOfIgnoredSettings,
 } from "./ingress.ts";
 import { fetchJoinToken, printJoinLine } from "./join-line.ts";
 import {
@@ -315,7 +314,6 @@ async function update(flags: UpdateFlags): Promise<void> {
   });
   if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   print("Swarm updated.");
-  if (isIngress) await warnOfIgnoredSettings(api);
   if (autolock === "true") await printUnlockKey(api);
 }
 

@@ -4,7 +4,6 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import { requireFeature } from "../require-feature.ts";
 
 /**
  * Sets `hostNetwork`, so that the tasks listen on the node's addresses themselves. On the loopback
@@ -13,17 +12,11 @@ import { requireFeature } from "../require-feature.ts";
  */
 export function applyHostNetwork(
   spec: ServiceSpec,
-  cluster: Pick<Cluster, "plane" | "clusterVersion">,
+  cluster: Pick<Cluster, "plane">,
 ): Checked<ServiceSpec> {
   const forwarded = spec.ports.find(needsForwarding);
-  const supported = requireFeature(
-    cluster,
-    "hostNetwork",
-    `attach service ${spec.name} to network host`,
-  );
   const isImage = parsePinnedImage(spec.task.process.image) !== undefined;
-  if (cluster.plane === "loopback" && (forwarded !== undefined || !isImage || !supported.ok))
-    return ok(spec);
+  if (cluster.plane === "loopback" && (forwarded !== undefined || !isImage)) return ok(spec);
   if (forwarded !== undefined) {
     const port = forwarded.targetPort;
     return invalidArgument(
@@ -31,7 +24,7 @@ export function applyHostNetwork(
         `the node's own ports\nOmit it, or use mode=host,published=${port},target=${port}.`,
     );
   }
-  return supported.ok ? ok({ ...spec, task: { ...spec.task, hostNetwork: true } }) : supported;
+  return ok({ ...spec, task: { ...spec.task, hostNetwork: true } });
 }
 
 function needsForwarding({ mode, publishedPort, targetPort, hostAddress }: PortSpec): boolean {

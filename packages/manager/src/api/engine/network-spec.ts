@@ -11,7 +11,6 @@ import {
 } from "@skein/common/api/network-request";
 import { validateFieldSizes } from "@skein/common/api/store-bounds";
 import type { Cluster } from "@skein/common/model/cluster";
-import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { NetworkSpec } from "@skein/common/model/network";
 import {
   classifyNetworkOption,
@@ -26,13 +25,10 @@ export interface ParsedNetworkSpec {
   readonly warnings: readonly string[];
 }
 
-type ClusterFeatures = Pick<Cluster, "plane" | "clusterVersion">;
+type ClusterPlane = Pick<Cluster, "plane">;
 
 /** Rejects unsupported settings with a reason, instead of ignoring them. */
-export function readNetworkSpec(
-  body: unknown,
-  cluster: ClusterFeatures,
-): Checked<ParsedNetworkSpec> {
+export function readNetworkSpec(body: unknown, cluster: ClusterPlane): Checked<ParsedNetworkSpec> {
   const decoded = decodeGoStruct(networkCreateShape, body);
   if (!decoded.ok) return badRequest(decoded.error);
   const sent = decoded.value.value;
@@ -83,7 +79,7 @@ function splitPools(sent: EngineNetworkCreate) {
   return { config, config6, more: [...more, ...more6] };
 }
 
-function findUnsupported(sent: EngineNetworkCreate, cluster: ClusterFeatures): string | undefined {
+function findUnsupported(sent: EngineNetworkCreate, cluster: ClusterPlane): string | undefined {
   const { Driver: driver = "overlay", Options: options = {} } = sent;
   const { config, config6, more } = splitPools(sent);
   if (!["overlay", "default", ""].includes(driver)) {
@@ -114,23 +110,16 @@ function findUnsupported(sent: EngineNetworkCreate, cluster: ClusterFeatures): s
   return findUnsupportedOnPlane(sent, cluster);
 }
 
-/**
- * Rejects options that the cluster's network mode (`plane`) cannot provide. Ignoring `--internal`
- * would break a security promise.
- */
+/** Rejects options that the cluster's network mode (`plane`) cannot provide. */
 function findUnsupportedOnPlane(
   sent: EngineNetworkCreate,
-  cluster: ClusterFeatures,
+  cluster: ClusterPlane,
 ): string | undefined {
-  if (cluster.plane !== "loopback") return undefined;
-  if (sent.EnableIPv6 === true) {
-    return (
-      "the loopback plane has no IPv6 (--ipv6), since the loopback interface has only one IPv6 " +
-      "address\nUse the kernel or rootless plane."
-    );
-  }
-  if (sent.Internal !== true || hasFeature(cluster, "internalNetworks")) return undefined;
-  return `--internal is not available on the loopback plane, because ${OLD_MANAGER}`;
+  if (cluster.plane !== "loopback" || sent.EnableIPv6 !== true) return undefined;
+  return (
+    "the loopback plane has no IPv6 (--ipv6), since the loopback interface has only one IPv6 " +
+    "address\nUse the kernel or rootless plane."
+  );
 }
 
 function isAbsent(text: string | undefined): boolean {

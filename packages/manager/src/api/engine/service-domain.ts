@@ -1,7 +1,6 @@
 /** Turns the label `skein.domain` into a service's domains and their published ports. */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { parsePinnedImage } from "@skein/common/image/reference";
-import type { Cluster } from "@skein/common/model/cluster";
 import {
   type DomainLabel,
   HTTP_PORT,
@@ -16,7 +15,6 @@ import { SERVICE_DOMAINS_MAX } from "@skein/common/model/limits";
 import { readRedirects } from "@skein/common/model/redirect";
 import type { PortSpec, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import { requireFeature } from "../require-feature.ts";
 import { findRedirectError } from "./service-redirects.ts";
 
 /** Where a task is expected to listen if nothing says so. A program reads it from `$PORT`. */
@@ -24,7 +22,7 @@ const DEFAULT_TARGET_PORTS = { image: 80, program: 3000 } as const;
 
 export function applyDomainLabel(
   spec: ServiceSpec,
-  { verb, cluster }: { readonly verb: string; readonly cluster?: Cluster | undefined },
+  { verb }: { readonly verb: string },
 ): Checked<ServiceSpec> {
   const what = `Cannot ${verb} service ${spec.name}`;
   const label = readLabel(spec.labels, "skein.domain");
@@ -34,10 +32,6 @@ export function applyDomainLabel(
   const domain = buildDomain(spec, label);
   const conflict = findConflict(spec, domain.hosts);
   if (conflict !== undefined) return badRequest(`${what}: ${conflict}`);
-  const action = `${verb} service ${spec.name} with two domain ports`;
-  const supported =
-    cluster && domain.otherTargets && requireFeature(cluster, "domainPorts", action);
-  if (supported?.ok === false) return supported;
   // The domain's ports come first, because a program gets the first target port as `$PORT`.
   const ports = [...listDomainPorts(domain), ...spec.ports.filter((port) => !isDomainPort(port))];
   return ok({ ...spec, ports, domain });
@@ -45,7 +39,7 @@ export function applyDomainLabel(
 
 /**
  * A host that redirects to a domain is a domain too, so that it has a rule and a certificate. It
- * gets its target's port, because a node before 0.9.0 serves it instead of redirecting.
+ * gets its target's port.
  */
 function buildDomain(spec: ServiceSpec, label: DomainLabel): ServiceDomain {
   const { targetPort = getDefaultTargetPort(spec) } = label;

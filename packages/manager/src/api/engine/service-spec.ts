@@ -44,7 +44,6 @@ import { ok } from "@skein/common/result";
 import { UPDATE_DEFAULTS } from "../../leader/orchestrator/update-config.ts";
 import { SERVICE_NETWORKS_MAX } from "../../limits.ts";
 import type { ImagePin } from "../find-image.ts";
-import { requireLabelFeatures } from "../require-feature.ts";
 import { findSnapshotLabelError } from "../volumes/snapshot-rules.ts";
 import { readForceUpdate } from "./force-update.ts";
 import { applyHostNetwork } from "./host-network.ts";
@@ -134,9 +133,6 @@ export function readServiceSpec(
   const action = `${context.verb} service ${engine.Name}`;
   const unfit = findIngressBypass(spec.value) ?? findSnapshotLabelError(spec.value);
   if (unfit) return badRequest(`Cannot ${action}: ${unfit}`);
-  const supported =
-    cluster && requireLabelFeatures(cluster, plain.labels, "service", `${action} with`);
-  if (supported?.ok === false) return supported;
   warnings.push(...listDockerMountWarnings(spec.value.name, spec.value.task.process.mounts ?? []));
   warnings.push(...listEngineLabelWarnings(spec.value.name, spec.value.task.constraints));
   return ok({ spec: spec.value, warnings });

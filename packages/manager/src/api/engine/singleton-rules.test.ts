@@ -1,12 +1,5 @@
-import { serviceId } from "@skein/common/ids";
-import { wallTime } from "@skein/common/time";
 import { expect } from "chai";
-import {
-  SmallCluster,
-  serviceSpec,
-  taskSpec,
-} from "../../leader/orchestrator/small-cluster.testing.ts";
-import { encodeCommand } from "../../replication/encode-command.ts";
+import { SmallCluster, taskSpec } from "../../leader/orchestrator/small-cluster.testing.ts";
 import { validateServiceLabels } from "./service-labels.ts";
 import type { EngineServiceSpec } from "./service-shape.ts";
 import { singletonLeaseLabels, validateSingleton } from "./singleton-rules.ts";
@@ -36,28 +29,16 @@ describe("the spec of a singleton", () => {
     });
   }
 
-  it("is rejected while a manager of an earlier release could become the leader", () => {
-    const spec = serviceSpec("one", { task, labels: Labels });
-    const command = { kind: "create-service", serviceId: serviceId("one"), spec } as const;
-    const { view, now } = new SmallCluster(5, 2);
-    const sealed = encodeCommand(view, command, {
-      time: now,
-      wall: wallTime(0),
-      request: undefined,
-    });
-    expect(sealed).to.have.nested.property("error.code", "newer-version");
-  });
-
-  it("is not given to a worker of an earlier release", () => {
-    const cluster = new SmallCluster(5, 3);
-    cluster.join("old");
+  it("is not given to a worker that cannot keep a lease", () => {
+    const cluster = new SmallCluster();
+    cluster.join("mac");
     cluster.create("one", { task });
     cluster.converge();
     expect(cluster.task("one", 1).status.error).to.contain("singletons not supported on 1 node");
   });
 
   it("stops the other replicas first, and waits for an unreachable one that has no lease", () => {
-    const cluster = new SmallCluster(5, 3);
+    const cluster = new SmallCluster();
     cluster.join("w1");
     cluster.create("one", { replicas: 3 });
     cluster.converge();

@@ -10,6 +10,7 @@ import { formatWallTime } from "@skein/common/api/time";
 import { nextCronTime, parseCron } from "@skein/common/cron";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
+import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import {
@@ -26,7 +27,6 @@ import { explainDomains } from "../../acme/problems.ts";
 import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";
-import { isReservationInEffect } from "../../leader/scheduler/availability.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -286,7 +286,7 @@ function explainNode({ view, now }: ExplainContext, node: Node): ExplainResponse
     name: nodeName(node),
     lines: [
       `${state}${age}${why}`,
-      `availability ${node.spec.availability}${describeAdmission(view, node)}`,
+      `availability ${node.spec.availability}${describeAdmission(node)}`,
       `${formatCount(tasks.length, "task")}; reserved ${cpus} CPUs, ${memory} MiB`,
       `limits it can enforce: ${limits.length === 0 ? "none" : limits.join(", ")}`,
       ...(node.description.faults ?? []).map(formatMachineFault),
@@ -297,9 +297,9 @@ function explainNode({ view, now }: ExplainContext, node: Node): ExplainResponse
   };
 }
 
-function describeAdmission(view: ClusterView, node: Node): string {
+function describeAdmission(node: Node): string {
   if (node.spec.availability === "active") return "";
-  return isReservationInEffect(view, node)
+  return isNodeReserved(node.spec)
     ? ", reserved: it runs only tasks whose constraints select it"
     : ": it gets no new tasks";
 }

@@ -2,23 +2,19 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "@skein/common/ids";
-import { findImage } from "@skein/common/image/catalog";
 import { IMAGE_JSON_BYTES_MAX } from "@skein/common/image/limits";
 import {
   describeContent,
   listTaskContent,
   PREFETCH_HOLD_MS,
 } from "@skein/common/image/task-content";
-import { hasCapability } from "@skein/common/model/capabilities";
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
-import { listEligibleNodes, listPrefetchingNodes } from "../../leader/orchestrator/prefetch.ts";
+import { listPrefetchingNodes } from "../../leader/orchestrator/prefetch.ts";
 import { isUpdateRunning } from "../../leader/orchestrator/update-config.ts";
 import { isGoingBack } from "../../leader/scheduler/disk-room.ts";
 import { UPDATE_START_MS_MAX } from "../../limits.ts";
 import { batchCommands } from "../../store/in-batches.ts";
-import { resolveService } from "../resolve.ts";
 import type { ApiBackend } from "./backend.ts";
 import { requestNode } from "./workers/request.ts";
 
@@ -42,27 +38,6 @@ export function prefetchUpdates(backend: ApiBackend): void {
     if (changes.some(({ table }) => table === "service")) start();
   });
   start();
-}
-
-/**
- * While an older manager runs, no result can be stored, and that manager may lead. So the client's
- * request waits instead. A node that fails is skipped: its task reports the reason.
- */
-export async function prefetchBeforeWrite(
-  backend: ApiBackend,
-  subject: string,
-  name: string,
-): Promise<void> {
-  if (hasFeature(backend.view.cluster, "prefetch")) return;
-
-  const image = findImage((await backend.images?.read())?.images ?? [], name);
-  const service = resolveService(backend.view, subject);
-  if (!image || !service.ok || service.value.spec.task.process.image.endsWith(image.id)) return;
-
-  const nodes = listEligibleNodes(backend.view, service.value);
-  await Promise.all(
-    nodes.map(({ id }) => post(backend, id, `/skein/v1/images/${image.id}/unpack`)),
-  );
 }
 
 /** A follower only waits here, because it may become the leader. */
@@ -97,13 +72,9 @@ async function followUpdate(backend: ApiBackend, { id: serviceId, specIndex }: S
 /** Resolves to the reason why the node lacks something, if it does. */
 async function prefetch(backend: ApiBackend, service: Service, nodeId: NodeId) {
   const { view } = backend;
-  const node = view.nodes.get(nodeId);
   const priority = isGoingBack(view, service) ? "urgent" : "normal";
   for (const [at, content] of listTaskContent(service.spec.task).entries()) {
     const { kind, digest } = content;
-    // An older worker fetches a bundle only for a task.
-    if (kind !== "image" && !hasCapability(node, "prefetch")) continue;
-
     const query = new URLSearchParams({ kind, priority, holder: `${service.id}/${at}` });
     const error = await post(backend, nodeId, `/skein/v1/images/${digest}/unpack?${query}`);
     if (error)

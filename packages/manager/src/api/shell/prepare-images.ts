@@ -5,7 +5,6 @@
 
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { isTruthyParameter } from "@skein/common/api/query";
 import {
   formatStoredImageName,
   isContainerImage,
@@ -22,8 +21,7 @@ import {
 import { ensureImage } from "../../images/service-images.ts";
 import type { ApiBackend } from "./backend.ts";
 import type { ApiHandler } from "./handler.ts";
-import { prefetchBeforeWrite } from "./prefetcher.ts";
-import { type ApiRequest, getParameter, jsonBody } from "./request.ts";
+import { type ApiRequest, jsonBody } from "./request.ts";
 
 /** Interval of keep-alive messages to a client that waits for a pull. */
 const IMAGE_KEEP_ALIVE_MS = 500;
@@ -32,18 +30,16 @@ export function writesImages({ route }: ApiRequest): boolean {
   return ["service-create", "service-update", "stack-deploy"].includes(route.name);
 }
 
-/** The image of each service, by its name or id. Only the handler validates the request. */
-function findRequestImages(request: ApiRequest): readonly (readonly [string, string])[] {
-  const { route, subject, query } = request;
+/** The images of the request's services. Only the handler validates the request. */
+function findRequestImages(request: ApiRequest): readonly string[] {
   const body = jsonBody(request);
-  if (!body.ok || query.get("rollback") === "previous") return [];
+  if (!body.ok || request.query.get("rollback") === "previous") return [];
 
-  const use = (service: string, image: unknown) =>
-    typeof image === "string" && isContainerImage(image) ? [[service, image] as const] : [];
-  if (route.name !== "stack-deploy")
-    return use(subject, at(body.value, "TaskTemplate", "ContainerSpec", "Image"));
-  const services = Object.entries(Object(at(body.value, "Compose", "services")));
-  return services.flatMap(([name, service]) => use(`${subject}_${name}`, at(service, "image")));
+  const images =
+    request.route.name === "stack-deploy"
+      ? Object.values(Object(at(body.value, "Compose", "services"))).map((row) => at(row, "image"))
+      : [at(body.value, "TaskTemplate", "ContainerSpec", "Image")];
+  return images.filter((image) => typeof image === "string").filter(isContainerImage);
 }
 
 function at(value: unknown, ...path: readonly string[]): unknown {
@@ -93,17 +89,15 @@ export async function prepareRequestImages(
   if (images === undefined || uses.length === 0) return undefined;
   const refused = REFUSED_LOOKUPS.get(response.req.socket);
   REFUSED_LOOKUPS.delete(response.req.socket);
-  if (uses.some(([, image]) => normalize(image) === refused?.name)) return refused?.reply;
+  if (uses.some((image) => normalize(image) === refused?.name)) return refused?.reply;
   const closed = new AbortController();
   onceClosed(response, () => closed.abort());
   const { signal } = closed;
-  const isDry = isTruthyParameter(getParameter(request, "dry-run"));
   return keepClientWaiting(request, response, async () => {
-    for (const [service, image] of uses) {
+    for (const image of uses) {
       try {
         const login = findRegistryLogin(request.headers, image);
         await ensureImage(images, image, { login, signal, report: () => undefined });
-        if (service && !isDry) await prefetchBeforeWrite(backend, service, image);
         signal.throwIfAborted();
       } catch (error) {
         const { status, message } = ImageError.from(error);

@@ -8,7 +8,6 @@ import {
   listClusterProblems,
 } from "../status/cluster-status.ts";
 import { findOffsiteProblems, findRetiredDataProblems } from "../status/offsite-problems.ts";
-import { findOldNodeProblems } from "../status/old-node-problems.ts";
 import type { RaftSummary } from "../status/problems.ts";
 import type { ApiBackend } from "./backend.ts";
 import { listCertificateValidities } from "./certificate-validity.ts";
@@ -43,7 +42,6 @@ function readStatusInput(backend: ApiBackend): ClusterStatusInput {
     otherProblems: [
       ...findCertificateProblems(listCertificateValidities(backend), backend.wall()),
       ...findSecretProblems(backend),
-      ...findOldNodeProblems(view),
       ...findRetiredDataProblems(view),
       ...findOffsiteProblems(view, backend.wall()),
     ],

@@ -31,8 +31,8 @@ class Stack extends SmallStack {
   startsTasks = true;
   readonly #watcher = new DeploymentWatcher();
 
-  constructor(historyLimit?: number, version?: number) {
-    super(historyLimit, version);
+  constructor(historyLimit?: number) {
+    super(historyLimit);
     for (const name of ["old", "new"]) {
       const spec = { name, labels: {}, data: { key: "k", box: new Uint8Array(1) } };
       this.apply({ kind: "create-secret", secretId: secretId(name), spec });
@@ -299,11 +299,6 @@ describe("a failed deployment", () => {
     expect(stack.named("worker").trial?.since).to.equal(stack.now);
     expect(stack.finish().outcomes).to.equal("succeeded failed succeeded");
   });
-
-  it("stays until all managers are upgraded", () => {
-    const stack = new Stack(5, 15).release(app(1)).fail(app(2));
-    expect([stack.outcomes.trim(), stack.state]).to.deep.equal(["", "web=v2 worker=v2"]);
-  });
 });
 
 describe("a failed service", () => {
@@ -495,12 +490,6 @@ describe("a sound service beside a failed worker", () => {
   it("is the version that the next failed deployment goes back to", () => {
     const stack = live().fail(app(2), "worker");
     expect(stack.fail(app(3)).state).to.equal("web=v2 worker=v1");
-  });
-
-  it("stays while a manager of the last release runs, in a form that it knows", () => {
-    const stack = new Stack(5, 16).release(app(1)).fail(app(2), "worker");
-    expect(stack.state).to.equal("web=v2 worker=v1");
-    expect(stack.row("web")).to.have.all.keys("service", "action", "reason");
   });
 });
 

@@ -12,7 +12,6 @@
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import { stackId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import {
   findLastFailure,
   findRollbackTarget,
@@ -83,8 +82,7 @@ export function planStackDeployment(
       pinComposeImages(context.view, withoutSecrets(request.compose), pinned),
     ),
     files: files.value.rows,
-    ...(hasFeature(context.view.cluster, "siteEvidence") &&
-      omitUndefined({ started: request.started, rolledBackTo: request.revision?.number })),
+    ...omitUndefined({ started: request.started, rolledBackTo: request.revision?.number }),
   };
   const found = { ignored: stack.ignored, warnings, risks, newPorts, fills: paths.value.fills };
   // A revision would claim that the kept services had gone back.

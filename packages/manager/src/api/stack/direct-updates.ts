@@ -10,7 +10,6 @@
  *   replaces the image or another changed part  loses the service; the new version is on trial
  *   is any other, such as a scale or a restart  is joined: both of its versions get the write
  */
-import { hasFeature } from "@skein/common/model/features";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import {
   type DeploymentChange,
@@ -107,9 +106,7 @@ function staysOnNewVersion(service: Service, change: DeploymentChange, { to }: U
 /** Rolling back a migration does not run its old version. */
 function withoutRerun(view: ClusterView, command: Update): Update {
   const specs = listActiveServices(view).map(({ spec, held }) => held?.spec ?? spec);
-  const isRestored =
-    hasFeature(view.cluster, "heldChanges") && isDeploymentJob(command.spec, specs);
-  return isRestored ? { ...command, run: false } : command;
+  return isDeploymentJob(command.spec, specs) ? { ...command, run: false } : command;
 }
 
 /** New tasks take the place of those on trial. So do the first tasks after a scale to 0. */
@@ -132,7 +129,7 @@ interface OpenChange {
 function planJoin(view: ClusterView, open: OpenChange, edited: ServiceSpec): Update["joins"] {
   const { stack, change, service } = open;
   const isRunning = isSupervised(stack) && listOpenChanges(stack).includes(change) && change.spec;
-  if (!isRunning || !hasFeature(view.cluster, "siteEvidence")) return undefined;
+  if (!isRunning) return undefined;
 
   // The write is one to the old version.
   if (service.held !== undefined && !change.isInherited) return undefined;

@@ -8,7 +8,6 @@
  *   K4. Going back to a revision that was live holds no update, and runs no job that others need.
  */
 
-import { hasFeature } from "@skein/common/model/features";
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -55,7 +54,6 @@ export class OrderPlanner {
   readonly #specs: readonly ServiceSpec[];
   readonly #isRollback: boolean;
   readonly #isRepeated: boolean;
-  readonly #isSupported: boolean;
   readonly #only: StackRequest["only"];
   readonly #kept: readonly string[];
   readonly #obsolete: readonly Service[];
@@ -74,7 +72,6 @@ export class OrderPlanner {
     this.#wanted = new Map(wanted.map((row) => [row.command.spec.name, row]));
     this.#specs = wanted.map(({ command }) => command.spec);
     this.#isRollback = goesBackToLiveRevision(view, request);
-    this.#isSupported = hasFeature(view.cluster, "heldChanges");
   }
 
   /** No steps mean that the service already is, or waits to be, as the file says (K1). */
@@ -87,7 +84,7 @@ export class OrderPlanner {
     const isLeftOut = this.#only?.includes(spec.name) === false;
     if (isLeftOut && (!isRetried || this.#kept.includes(spec.name))) return [];
 
-    const isRestored = this.#isSupported && this.#isRollback && isDeploymentJob(spec, this.#specs);
+    const isRestored = this.#isRollback && isDeploymentJob(spec, this.#specs);
     const write = isRestored ? { ...command, run: false } : command;
     const dependsOn = this.#findHold(wanted);
     if (found === undefined) return [{ ...write, ...omitUndefined({ dependsOn }) }];
@@ -103,7 +100,7 @@ export class OrderPlanner {
   /** The old version may need a service that the file no longer has, so its removal waits too. */
   planRemoval(service: Service, mayRollBack: boolean): readonly StackStep[] {
     const waits = [...this.#wanted.values()]
-      .filter((wanted) => this.#isSupported && isChanged(wanted))
+      .filter(isChanged)
       .flatMap(({ command }) => this.#findWait(command.spec)?.split(",") ?? []);
     const successors = [...this.#wanted.values()].filter((row) => this.#succeeds(row, service));
     const isReplaced = successors.some((row) => this.#findHold(row) === undefined);
@@ -119,12 +116,11 @@ export class OrderPlanner {
   /** What the service's change is held for, or undefined if it is written at once. */
   #findHold(wanted: WantedService): string | undefined {
     const { found, command } = wanted;
-    if (!this.#isSupported || this.#isRollback || !isChanged(wanted)) return undefined;
+    if (this.#isRollback || !isChanged(wanted)) return undefined;
 
     // The tasks of any other new service wait in the scheduler.
     const replaced = this.#obsolete.filter((old) => this.#succeeds(wanted, old));
-    const mayBeCreatedHeld = replaced.length > 0 && hasFeature(this.#view.cluster, "siteEvidence");
-    if (found === undefined && !mayBeCreatedHeld) return undefined;
+    if (found === undefined && replaced.length === 0) return undefined;
 
     const jobWaits = replaced.map((old) => this.#findJobWait(old, true));
     return (
@@ -145,18 +141,6 @@ export class OrderPlanner {
       isSingleton(task) || (task.reservedMemoryBytes ?? task.reservedNanoCpus ?? task.generic);
     if (job !== undefined || (isExclusive && changed.some(({ found }) => !found))) return false;
     return changed.some(({ found }) => found);
-  }
-
-  /** A cluster in the middle of an upgrade deploys as earlier releases did. */
-  listWarnings(): readonly string[] {
-    if (this.#isSupported) return [];
-    const isAffected = [...this.#wanted.values()].some(
-      (row) =>
-        row.found !== undefined && isChanged(row) && this.#findWait(row.command.spec) !== undefined,
-    );
-    return isAffected
-      ? ["depends_on does not hold back updates until all managers are upgraded"]
-      : [];
   }
 
   /** The services that a change to this spec must wait for, or undefined if it need not wait. */
@@ -181,7 +165,6 @@ export class OrderPlanner {
   /** An empty list of services if the change must wait for a running job, or else undefined. */
   #findJobWait(service: Service, isRemoval: boolean): "" | undefined {
     const view = this.#view;
-    if (!hasFeature(view.cluster, "jobHolds")) return undefined;
     const tasks = listBlockingJobTasks(view, service, { isRemoval, now: view.time });
     return tasks.length === 0 ? undefined : "";
   }
@@ -203,7 +186,7 @@ export class OrderPlanner {
 
   /** Deploying again retries a failed migration, whose cause may have been outside the file. */
   #needsRerun({ found, command }: WantedService): boolean {
-    if (found === undefined || !this.#isSupported || this.#isRollback) return false;
+    if (found === undefined || this.#isRollback) return false;
     if (found.job === undefined) return false;
     if (!isDeploymentJob(command.spec, this.#specs) && !findRetry(this.#view, found)) return false;
     const { state, tasks } = summarizeJobRun(this.#view, found);

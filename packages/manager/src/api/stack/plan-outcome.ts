@@ -1,6 +1,5 @@
 /** What a deployment tells the leader that supervises it, and what follows an earlier failure. */
 
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import {
   type DeploymentChange,
@@ -29,14 +28,14 @@ import { belongsToStack, findStack, type StackPlanPart, type StackRequest } from
 /** True if the deployment replaces a version that has worked, and is judged against it. */
 function isJudged(
   view: ClusterView,
-  { name, revision, forbidsAutomaticRollback }: StackRequest,
+  { name, revision }: StackRequest,
   services: readonly StackService[],
 ): boolean {
   const hasWorked = findStack(view, name)?.revisions.some(
     (row) => isGoodRevision(row) && row.outcome !== "superseded",
   );
   const isGuarded = services.some((service) => isGuardedDeployment(view, service));
-  return revision === undefined && !forbidsAutomaticRollback && hasWorked === true && isGuarded;
+  return revision === undefined && hasWorked === true && isGuarded;
 }
 
 /** The names of the services whose failure starts an automatic rollback. */
@@ -65,7 +64,7 @@ export function planBaseline(
     (service) => belongsToStack(request.name, service.spec.labels) && isPublished(service),
   );
   const isWatched = hasSite && changes.length > 0 && isJudged(view, request, services);
-  if (!isWatched || !hasFeature(view.cluster, "siteEvidence")) return {};
+  if (!isWatched) return {};
 
   const changed = services.filter(({ key }) =>
     changes.some(({ name }) => name === `${request.name}_${key}`),
@@ -86,7 +85,6 @@ export function planDeploymentChanges(
   { changes, steps }: StackPlanPart,
   triggers: readonly string[],
 ): Pick<CommandOf<"write-stack">, "changes"> {
-  if (!hasFeature(view.cluster, "deploymentOutcomes")) return {};
   const stack = findStack(view, request.name);
   const earlier = stack ? listUnprovenChanges(view, stack) : [];
   const { index = 0 } = stack?.release ?? {};
@@ -143,7 +141,7 @@ function markFailing(
   service: Service | undefined,
 ): Pick<DeploymentChange, "wasFailing"> {
   const isFailing = service !== undefined && keptFailing(view, service, view.time);
-  return isFailing && hasFeature(view.cluster, "siteEvidence") ? { wasFailing: true } : {};
+  return isFailing ? { wasFailing: true } : {};
 }
 
 /** Deploying the same file again retries a failed rollout. A task that gave up must be replaced. */

@@ -7,7 +7,6 @@
  *   K7. A client that does not know the record cannot turn a path's volume into a bind mount.
  */
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
-import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type BundleReference, formatBundleReference } from "@skein/common/bundle/reference";
 import { type NodeId, serviceId, taskId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
@@ -61,7 +60,7 @@ export function planStackPaths(
   const unbound = listVolumesMadeBinds(view, before, specs);
   if (unbound.length > 0 && paths === undefined && revision === undefined) {
     return badRequest(
-      `${what}: ${unbound.join("; ")}\nDeploy with ${formatFeatureRelease("mountSources")}. ` +
+      `${what}: ${unbound.join("; ")}\nDeploy with the command line. ` +
         "There, the label skein.paths changes the kind of a path.",
     );
   }
@@ -114,12 +113,12 @@ const pathsSchema = v.strictObject({
   Bundles: v.array(v.string()),
 });
 
-/** Reads `Paths` of a deployment's body. `isAware`: the client knows the record of paths. */
+/** Reads `Paths` of a deployment's body. `knowsPaths`: the client knows their record (K7). */
 export function readPathRequest(
   sent: unknown,
-  isAware: boolean,
+  knowsPaths: boolean,
 ): Checked<Pick<StackRequest, "paths">> {
-  if (sent === undefined) return ok(isAware ? { paths: {} } : {});
+  if (sent === undefined) return ok(knowsPaths ? { paths: {} } : {});
   const read = decodeWith(pathsSchema, sent);
   if (!read.ok) return badRequest("Cannot deploy: Paths must have Revision, Fill and Bundles");
   const { Revision: revision, Fill: fill, Bundles: bundles } = read.value;

@@ -10,7 +10,6 @@ import {
 import { nextForceUpdate } from "@skein/common/api/force-update";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import type { NetworkId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { Labels } from "@skein/common/model/labels/row";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
@@ -117,7 +116,6 @@ export function planStackServices(
     warnings: [
       ...wanted.flatMap(({ warnings }) => warnings),
       ...wanted.flatMap((row) => adviseOnMovedTag(context.view, row)),
-      ...order.listWarnings(),
       ...writes.flatMap(({ steps, orderWarnings }) => (steps.length > 0 ? orderWarnings : [])),
       ...obsolete.flatMap(warnOfRemoval),
       ...listServiceWarnings(
@@ -205,7 +203,7 @@ function planService(
 ): Checked<Planned> {
   const name = `${request.name}_${service.key}`;
   const found = context.view.serviceByName(name);
-  const body = toServiceSpec(withDefaultRestart(service, found, context), names);
+  const body = toServiceSpec(withDefaultRestart(service, found), names);
   const { defaultDirectory, userIn } = context;
   const defaults = { defaultDirectory, userIn };
   const network = createResolver(known.network, context);
@@ -243,15 +241,9 @@ function planService(
  * Docker Compose runs a program that exits with 0 only once. An existing service without a restart
  * policy keeps Swarm's default, so that its tasks are not replaced (K1).
  */
-function withDefaultRestart(
-  service: StackService,
-  found: Service | undefined,
-  { view }: StackContext,
-): StackService {
+function withDefaultRestart(service: StackService, found: Service | undefined): StackService {
   const { deploy } = service;
-  const isNew = found
-    ? found.programDefaults && found.spec.task.restart
-    : hasFeature(view.cluster, "realPrograms");
+  const isNew = found === undefined || (found.programDefaults && found.spec.task.restart);
   if (!isNew || !deploy.isAbsent || deploy.restart) return service;
   return { ...service, deploy: { ...deploy, restart: { Condition: "on-failure" } } };
 }

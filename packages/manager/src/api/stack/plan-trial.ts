@@ -1,6 +1,5 @@
 /** Decides which services of a deployment get a trial, and how long it lasts. */
 
-import { hasFeature } from "@skein/common/model/features";
 import { isLocalNode } from "@skein/common/model/node";
 import { isComposeJob } from "@skein/compose/jobs";
 import type { StackService } from "@skein/compose/service";
@@ -10,7 +9,6 @@ import type { StackRequest } from "./types.ts";
 
 /** True on servers. A local cluster keeps its speed, unless the service states a `monitor`. */
 export function isGuardedDeployment(view: ClusterView, service: StackService): boolean {
-  if (!hasFeature(view.cluster, "trials")) return false;
   return readMonitorMs(service) !== undefined || !view.nodes.list().some(isLocalNode);
 }
 

@@ -111,12 +111,6 @@ describe("a release with a migration", () => {
     expect(stack.versions("web")).to.equal("v1");
     expect(stack.problems().join()).to.match(/update is held: .*80/);
   });
-
-  it("warns and updates at once until all managers are upgraded", () => {
-    const stack = live(shop(1), new Stack(5, 5));
-    expect(stack.deploy(shop(2)).warnings.join()).to.include("until all managers are upgraded");
-    expect(stack.versions("web")).to.equal("v2");
-  });
 });
 
 describe("a deployment during a migration", () => {

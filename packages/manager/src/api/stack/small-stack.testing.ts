@@ -7,7 +7,6 @@ import type { Task } from "@skein/common/model/task";
 import { fail } from "@skein/common/result";
 import type { YamlTree } from "@skein/compose/tree";
 import { SmallCluster } from "../../leader/orchestrator/small-cluster.testing.ts";
-import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { buildServiceUpdate, createNameResolvers } from "../services.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
@@ -40,8 +39,8 @@ export class SmallStack extends SmallCluster {
   /** When the following commands started. By default, each starts when it is sent. */
   started: Timestamp | undefined;
 
-  constructor(historyLimit = 5, version = COMMAND_VERSION) {
-    super(historyLimit, version);
+  constructor(historyLimit = 5) {
+    super(historyLimit);
     this.capabilities.push("leases");
     this.join("w1");
   }

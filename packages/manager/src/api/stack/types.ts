@@ -48,8 +48,6 @@ export interface StackRequest {
   readonly started?: Timestamp;
   /** A rollback that repeats the one that still runs. */
   readonly isRepeated?: boolean;
-  /** The client would take the old version, once it runs again, for its own success. */
-  readonly forbidsAutomaticRollback?: boolean;
   /** The stack's ports and domains, as measured just before the deployment. */
   readonly siteEntries?: readonly SiteEntry[];
   /** Also removes the protections that were added outside the file. */

@@ -25,7 +25,6 @@ import type { ClusterView } from "../../store/view.ts";
 import { findWebhookProblems } from "../alerts/webhooks.ts";
 import { findDrainProblems } from "../drain/tasks.ts";
 import { formatShortDuration } from "../explain/traffic.ts";
-import { findIngressProblems } from "../ingress-settings.ts";
 import { findVolumeRisks } from "../volumes/problems.ts";
 import { findSetProblems } from "../volumes/set-status/problems.ts";
 import { findBackupProblems } from "./backup-problems.ts";
@@ -86,7 +85,6 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...findRotationProblems(view),
     ...nodes.flatMap((node) => nodeProblems(node, input)),
     ...nodes.flatMap((node) => findDrainProblems(view, node, now)),
-    ...findIngressProblems(view),
     ...findBackupProblems(view),
     ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),

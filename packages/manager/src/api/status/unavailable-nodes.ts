@@ -56,5 +56,5 @@ function listFittingNodes(view: ClusterView, service: Service): readonly Node[] 
 
 function hasAvailableNode(view: ClusterView, service: Service): boolean {
   const { constraints } = service.spec.task;
-  return listFittingNodes(view, service).some((node) => acceptsNewTask(view, node, constraints));
+  return listFittingNodes(view, service).some((node) => acceptsNewTask(node, constraints));
 }

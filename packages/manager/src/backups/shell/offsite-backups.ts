@@ -6,7 +6,6 @@ import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { OffsiteReport } from "@skein/common/model/backup-schedule";
-import { hasFeature } from "@skein/common/model/features";
 import {
   CLUSTER_REPOSITORY,
   type Destination,
@@ -211,7 +210,7 @@ export class OffsiteBackups {
     const warning = [loss, lack, fault].filter(Boolean).join("; ").slice(0, SHORT_TEXT_MAX);
     return {
       ...{ settings: plan.id, at, index, sets, verifiedAt: verifies ? at : verifiedAt },
-      ...(hasFeature(view.cluster, "backupChecks") && history),
+      ...history,
       ...(warning && { warning }),
     };
   }

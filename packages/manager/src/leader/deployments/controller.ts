@@ -3,18 +3,15 @@
  * (judge.ts), and plan the commands (plan-rollback.ts, plan-forward.ts).
  */
 import { unreachable } from "@skein/common/assert";
-import { hasFeature } from "@skein/common/model/features";
 import { getStepIndex } from "@skein/common/model/stack";
 import { storeTime } from "@skein/common/time";
-import type { Command, CommandOf } from "../../store/command.ts";
+import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { judgeDeployment, type Verdict } from "./judge.ts";
 import { type DeploymentState, observeDeployment } from "./observe.ts";
 import { planForward } from "./plan-forward.ts";
 import { planRollback } from "./plan-rollback.ts";
 import { judgeSuperseded, observeSuperseded, planSupersededRollback } from "./superseded.ts";
-
-type End = CommandOf<"end-release">;
 
 export function superviseDeployments(context: ControllerContext): ControllerDecision {
   const commands: Command[] = [];
@@ -25,12 +22,12 @@ export function superviseDeployments(context: ControllerContext): ControllerDeci
 
     const verdict = judgeDeployment(state);
     if (verdict.kind !== "wait") {
-      commands.push(toKnownFields(context, planVerdict(context, state, verdict)));
+      commands.push(planVerdict(context, state, verdict));
       continue;
     }
     times.push(...verdict.until);
 
-    const superseded = hasFeature(context.view.cluster, "siteEvidence") && observeSuperseded(state);
+    const superseded = observeSuperseded(state);
     if (!superseded) continue;
     const result = judgeSuperseded(superseded);
     const end = { kind: "end-release", stackId: stack.id, version: stack.version } as const;
@@ -70,19 +67,4 @@ function planVerdict(
     default:
       return unreachable(verdict);
   }
-}
-
-/** While an older manager runs, the steps are the same, but nothing supervises what follows. */
-function toKnownFields({ view }: ControllerContext, command: Command): Command {
-  if (command.kind !== "end-release" || hasFeature(view.cluster, "siteEvidence")) return command;
-  const { rollback: _rollback, failure, ...known } = command;
-  if (failure === undefined) return known;
-
-  const { cause: _cause, undo, ...rest } = failure;
-  const rows = undo?.map(({ service, action, reason }) => ({
-    service,
-    action,
-    ...(reason && { reason }),
-  }));
-  return { ...known, failure: { ...rest, ...(rows && { undo: rows }) } } satisfies End;
 }

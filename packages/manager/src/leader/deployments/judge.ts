@@ -15,7 +15,6 @@
  *   L7. A deployment from which a user has withdrawn a service does not succeed. Its other services
  *       are supervised to their end first.
  */
-import { hasFeature } from "@skein/common/model/features";
 import type { SiteResult } from "@skein/common/model/site";
 import {
   type AutomaticRollback,
@@ -96,8 +95,7 @@ function isSiteWithdrawn({ withdrawals, deployment }: DeploymentState): boolean 
 
 /** A rollback starts at once, unless a few seconds of evidence could change what goes back. */
 function judgeFailure(state: DeploymentState, failure: DeploymentFailure): Verdict {
-  const waitMs =
-    hasFeature(state.view.cluster, "siteEvidence") && getEvidenceWaitMs(state, failure);
+  const waitMs = getEvidenceWaitMs(state, failure);
   if (!waitMs) return { kind: "roll-back", failure };
 
   const { pending } = state.deployment.observed ?? {};

@@ -1,7 +1,6 @@
 /** Works out which routes and assignments a changed row of the store may affect. */
 import { unreachable } from "@skein/common/assert";
 import { type NodeId, nodeId, type ServiceId, serviceId, type TaskId } from "@skein/common/ids";
-import type { Cluster } from "@skein/common/model/cluster";
 import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { Secret } from "@skein/common/model/secret";
 import type { Task } from "@skein/common/model/task";
@@ -69,19 +68,13 @@ export function notifyDispatcherOfChange(
     case "service":
       listener.route(serviceId(change.id));
       return;
-    case "cluster": {
-      const { before, after } = change as Rows<Cluster>;
-      if (before?.clusterVersion === after?.clusterVersion) return;
-      // Assignments depend on the cluster's command version (`reportsUnhealthy`).
-      for (const { id } of view.nodes.list()) listener.assignments(id);
-      return;
-    }
     case "secret":
       secretChanged(view, change as Rows<Secret>, listener);
       return;
     case "volume-set":
       setChanged(change as Rows<VolumeSet>, listener);
       return;
+    case "cluster":
     case "slot":
     case "config":
     case "network":

@@ -16,7 +16,6 @@
  *       state.
  */
 import { compareIds, type NodeId, type TaskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { isLastingAndWritable } from "@skein/common/model/mount";
 import type { AttachedNetwork, NetworkAddress } from "@skein/common/model/network";
 import type { Node } from "@skein/common/model/node";
@@ -283,12 +282,12 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     spec,
     ...encodeAssignedPorts(ports),
     desired: getDesiredState(task),
-    ...(hasFeature(view.cluster, "fallbacks") ? { reportsUnhealthy: true } : {}),
+    reportsUnhealthy: true,
     restartable: task.iteration === undefined,
     ...(listTaskSets(view, task).some(mayChangeOwner) && { hasStandby: true }),
     ...(spec.process.mounts?.some(isLastingAndWritable) && { taskIndex: task.taskIndex }),
     ...(mayUseReserve(view, task) && { mayUseReserve: true }),
-    // Without an address, a worker of any release runs the task in the node's network.
+    // Without an address, a worker runs the task in the node's network.
     ...(address === undefined || spec.hostNetwork === true ? {} : { address }),
     ...(task.generic === undefined ? {} : { generic: task.generic }),
     ...(view.services.get(serviceId)?.dockerDefaults && { dockerDefaults: true }),
@@ -323,9 +322,9 @@ export function attachedTo({ networks }: ClusterView) {
 
 /** A fingerprint of the fields that can change. The assignment is resent when it differs. */
 function fingerprint(assignment: Assignment): string {
-  const { desired, address, nodeHostname, nodeLabels, reportsUnhealthy } = assignment;
+  const { desired, address, nodeHostname, nodeLabels } = assignment;
   const labels = Object.entries(nodeLabels).sort(([a], [b]) => compareIds(a, b));
-  const fields = [desired, address ?? "", nodeHostname, labels, reportsUnhealthy];
+  const fields: unknown[] = [desired, address ?? "", nodeHostname, labels];
   if (assignment.hasStandby) fields.push(true);
   if (assignment.mayServeUntilKill) fields.push("serves");
   return JSON.stringify(fields);

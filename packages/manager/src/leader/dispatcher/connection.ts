@@ -9,10 +9,9 @@
 
 import type { NodeId, SessionId } from "@skein/common/ids";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
-import type { Node, NodeDescription } from "@skein/common/model/node";
+import type { Node } from "@skein/common/model/node";
 import { type Instant, instant, later } from "@skein/common/time";
 import { DISPATCH_VERSION, type TaskReport } from "@skein/common/wire/dispatch-messages";
-import { RESTART_OVERDUE } from "./absence.ts";
 import type { AssignmentStream } from "./assignments.ts";
 import type { NodeDeadline, NodeTimeouts } from "./node-timeouts.ts";
 import type { TaskStatusQueue } from "./status-queue.ts";
@@ -31,8 +30,6 @@ export interface WorkerConnection {
   patientUntil: Instant | undefined;
   /** The worker announced that it stops for good. The node is down, but its reports still count. */
   isLeaving: boolean;
-  /** The worker's last description, if the cluster's version is too old to store its faults. */
-  unstored?: NodeDescription | undefined;
   phase:
     | { readonly kind: "opened" }
     | {
@@ -73,14 +70,11 @@ export function getHeartbeatDeadline(
   connection: WorkerConnection,
   timeouts: NodeTimeouts,
 ): NodeDeadline {
-  const { phase, heardAt, patientUntil } = connection;
+  const { phase, heardAt } = connection;
   if (phase.kind === "opened") {
     return { at: later(heardAt, DISPATCH_HELLO_TIMEOUT_MS), reason: "timed out waiting for hello" };
   }
-  const silence = timeouts.silence(heardAt);
-  return !timeouts.probesDataPorts && patientUntil !== undefined && patientUntil > silence.at
-    ? { at: patientUntil, reason: RESTART_OVERDUE }
-    : silence;
+  return timeouts.silence(heardAt);
 }
 
 export function recordWorkerContact(connection: WorkerConnection, now: Instant): void {

@@ -136,8 +136,8 @@ export function restoreDispatcher(
   // A recording is trusted this far. A replay reports whatever a wrong one throws.
   const dispatcher = restoreObjectGraph(graph, parts) as Dispatcher;
   if (!Object.hasOwn(dispatcher, "patience")) {
-    // An earlier release recorded this state. Its deadlines were fixed.
-    const patience = new NodeTimeouts(HEARTBEAT_MS_DEFAULT, undefined);
+    // A saved incident may lack this part. It then replays up to its first difference.
+    const patience = new NodeTimeouts(HEARTBEAT_MS_DEFAULT, () => 0, view);
     for (const holder of [dispatcher, Reflect.get(dispatcher, "watch")]) holder.patience = patience;
   }
   return dispatcher;

@@ -18,7 +18,6 @@ import { unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import { type NodeId, sessionId } from "@skein/common/ids";
 import { getHeartbeatMs } from "@skein/common/model/cluster";
-import { hasFeature } from "@skein/common/model/features";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node, NodeDescription } from "@skein/common/model/node";
 import { passThroughValue, type ValueRecorder } from "@skein/common/recording/draws";
@@ -207,12 +206,9 @@ export class DispatcherMachine implements Dispatcher {
     this.patience.helloReceived(ctx.now, connection.heardAt);
     recordWorkerContact(connection, ctx.now);
     connection.phase = { kind: "joining", session, tasks: hello.tasks };
-    this.sweepBy(
-      this.patience.keepAliveAt(ctx.now) ?? getHeartbeatDeadline(connection, this.patience).at,
-    );
+    this.sweepBy(this.patience.keepAliveAt(ctx.now));
     const { name, availability, description } = hello;
     const node = { nodeId, role, name, availability, description, session };
-    this.holdFaults(connection, description);
     const purpose = { kind: "join", connection: connection.id } as const;
     this.ledger.propose(ctx, { kind: "join-node", ...node }, purpose);
   }
@@ -235,7 +231,6 @@ export class DispatcherMachine implements Dispatcher {
     this.delivery.begin(ctx, live, tasks);
     this.reporting.addFromHello(live, tasks);
     this.sweepBy(assignments.ackDeadline());
-    this.storeHeldFaults(ctx, live);
   }
 
   private welcome(ctx: DispatcherContext, { id, phase: { session } }: LiveConnection): void {
@@ -272,28 +267,8 @@ export class DispatcherMachine implements Dispatcher {
     if (message !== undefined) ctx.emit({ kind: "send", connection, message });
   }
 
-  /** A new or upgraded cluster raises its version only after its workers have connected. */
-  private holdFaults(connection: WorkerConnection, description: NodeDescription): void {
-    const { retiredMounts, mounts, faults, diskLow } = description;
-    const isNewer = retiredMounts ?? mounts ?? faults ?? diskLow;
-    if (isNewer && !this.canStore(description)) connection.unstored = description;
-    else if (connection.unstored !== undefined) connection.unstored = undefined;
-  }
-
-  private canStore({ mounts, retiredMounts, diskReserve }: NodeDescription): boolean {
-    if (diskReserve) return hasFeature(this.view.cluster, "prefetch");
-    if (retiredMounts) return hasFeature(this.view.cluster, "retiredMounts");
-    return hasFeature(this.view.cluster, mounts ? "backupChecks" : "machineFaults");
-  }
-
-  private storeHeldFaults(ctx: DispatcherContext, live: LiveConnection): void {
-    if (live.unstored !== undefined && this.canStore(live.unstored))
-      this.described(ctx, live, live.unstored);
-  }
-
   private described(ctx: DispatcherContext, live: LiveConnection, description: NodeDescription) {
     const { id, nodeId, phase } = live;
-    this.holdFaults(live, description);
     const command = { kind: "describe-node", nodeId, session: phase.session, description } as const;
     this.ledger.propose(ctx, command, { kind: "describe", connection: id });
   }
@@ -344,13 +319,11 @@ export class DispatcherMachine implements Dispatcher {
       this.delivery.changed(change, (nodeId, after) => this.nodeChanged(ctx, nodeId, after));
       const recipients = listCaUpdateRecipients(this.view, this.roster, change);
       for (const live of recipients) this.sendTrust(ctx, live);
-      if (change.table !== "cluster") continue;
-      for (const live of this.roster.live()) this.storeHeldFaults(ctx, live);
     }
     if (getHeartbeatMs(this.view.cluster) !== this.patience.heartbeatMs) this.periodChanged(ctx);
   }
 
-  /** Workers of every release take the period from another `welcome`. All deadlines restart. */
+  /** Workers take the period from another `welcome`. All deadlines restart. */
   private periodChanged(ctx: DispatcherContext): void {
     this.patience.heartbeatMs = getHeartbeatMs(this.view.cluster);
     for (const live of this.roster.live()) {
@@ -471,7 +444,7 @@ function keepAlive(
 ): Instant | undefined {
   if (connection.phase.kind !== "joining") return undefined;
   const at = timeouts.keepAliveAt(connection.heardAt);
-  if (at === undefined || at > ctx.now) return at;
+  if (at > ctx.now) return at;
   ctx.emit({ kind: "send", connection: connection.id, message: { kind: "heartbeat" } });
   recordWorkerContact(connection, ctx.now);
   return timeouts.keepAliveAt(ctx.now);

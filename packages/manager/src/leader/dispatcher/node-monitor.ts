@@ -30,8 +30,6 @@ export class NodeMonitor {
   private readonly patience: NodeTimeouts;
   private readonly absent = new DisconnectedNodes();
   private readonly pending = new NodeDownDecisions();
-  /** Absent in the recordings of releases before 0.9.0. */
-  private readonly storesRestarts: boolean | undefined = true;
 
   constructor(
     view: ClusterView,
@@ -80,7 +78,7 @@ export class NodeMonitor {
   /** Stores an announced restart. The command says `ready`, so it must not follow a `down`. */
   storeRestart(ctx: DispatcherContext, nodeId: NodeId): void {
     const node = this.view.nodes.get(nodeId);
-    if (!this.storesRestarts || node === undefined || this.pending.has(nodeId)) return;
+    if (node === undefined || this.pending.has(nodeId)) return;
     const command = buildRestartCommand(node);
     if (command !== undefined) this.ledger.propose(ctx, command, { kind: "farewell" });
   }
@@ -203,7 +201,7 @@ export class NodeMonitor {
   private awaitRestart(now: Instant, nodeId: NodeId, until: Instant): void {
     this.absent.restarting(nodeId, this.findSession(nodeId), until);
     const evidence = getRestartEvidence(this.view.nodes.get(nodeId));
-    if (evidence === "none" || !this.patience.probesDataPorts) return;
+    if (evidence === "none") return;
     const restart = { evidence, limit: { at: until, reason: RESTART_OVERDUE }, isCrash: false };
     this.absent.watchDataPort(now, nodeId, restart, this.patience.restarting(now));
   }

@@ -61,20 +61,15 @@ export interface NodeDeadline {
 
 export class NodeTimeouts {
   heartbeatMs: number;
-  /** Not set in the recordings of earlier releases, which trusted an announced restart. */
-  readonly probesDataPorts: boolean | undefined;
-  private readonly managerDelayMs: (() => number) | undefined;
-  /** Absent in the recordings of earlier releases, which did not spread reconnects. */
-  private readonly view: ClusterView | undefined;
+  private readonly managerDelayMs: () => number;
+  private readonly view: ClusterView;
   private readonly lag = createRecentMax();
   private readonly roundTrip = createRecentMax();
   /** The delay at the last check. One step may check thousands of deadlines. */
   private measured: { readonly at: Instant; readonly ms: number } | undefined;
 
-  /** Without `managerDelayMs` the deadlines are fixed, as in the recordings of earlier releases. */
-  constructor(heartbeatMs: number, managerDelayMs: (() => number) | undefined, view?: ClusterView) {
+  constructor(heartbeatMs: number, managerDelayMs: () => number, view: ClusterView) {
     this.view = view;
-    this.probesDataPorts = managerDelayMs !== undefined;
     this.heartbeatMs = heartbeatMs;
     this.managerDelayMs = managerDelayMs;
   }
@@ -94,7 +89,7 @@ export class NodeTimeouts {
    * otherwise time out in the managers' queues, and delay Raft until the next election.
    */
   reconnectSpreadMs(): number {
-    const nodes = this.view?.nodes.size ?? 0;
+    const nodes = this.view.nodes.size;
     const ms = Math.max(0, nodes - DISPATCH_SPREAD_NODES_MIN) * DISPATCH_SPREAD_NODE_MS;
     return Math.min(ms, RECONNECT_SPREAD_MS_MAX);
   }
@@ -118,8 +113,8 @@ export class NodeTimeouts {
   }
 
   /** When a worker whose session is being stored gets its next heartbeat. */
-  keepAliveAt(lastAt: Instant): Instant | undefined {
-    return this.managerDelayMs === undefined ? undefined : later(lastAt, DISPATCH_JOINING_MS);
+  keepAliveAt(lastAt: Instant): Instant {
+    return later(lastAt, DISPATCH_JOINING_MS);
   }
 
   stalled(now: Instant, lateMs: number): void {
@@ -146,7 +141,7 @@ export class NodeTimeouts {
     const groupMs =
       ((connection % DISPATCH_HEARTBEAT_GROUPS) * heartbeatMs) / DISPATCH_HEARTBEAT_GROUPS;
     // Followers wait this much longer for a silent leader, so workers gain nothing by noticing it.
-    const quietPeriods = Math.floor(computeBaseSlackMs(this.view?.nodes.size ?? 0) / heartbeatMs);
+    const quietPeriods = Math.floor(computeBaseSlackMs(this.view.nodes.size) / heartbeatMs);
     return Object.assign(response, {
       reconnectSpreadMs,
       firstSpreadMs: Math.ceil(reconnectSpreadMs / DISPATCH_FIRST_SPREAD_DIVISOR),
@@ -183,7 +178,6 @@ export class NodeTimeouts {
   }
 
   private delayMs(now: Instant): number {
-    if (this.managerDelayMs === undefined) return 0;
     if (this.measured?.at !== now) this.measured = { at: now, ms: this.managerDelayMs() };
     return Math.max(this.measured.ms, recentMaxMs(this.lag, now), recentMaxMs(this.roundTrip, now));
   }

@@ -32,8 +32,6 @@ export class TaskStatusWriter {
   /** Statuses received since the last flush: an upper bound on the number queued. */
   private told = 0;
   private readonly pace = new FlushThrottle(DISPATCH_REPORTS_MS);
-  /** Absent in the recordings of earlier releases, which had no such limit. */
-  private readonly proposalsMax: number | undefined = DISPATCH_PROPOSALS_MAX;
   private retryAt: Instant | undefined;
 
   constructor(
@@ -117,7 +115,7 @@ export class TaskStatusWriter {
   }
 
   private countProposable(): number {
-    const room = (this.proposalsMax ?? Number.POSITIVE_INFINITY) - this.ledger.size;
+    const room = DISPATCH_PROPOSALS_MAX - this.ledger.size;
     return Math.min(this.waiting.size, room);
   }
 

@@ -44,8 +44,6 @@ export class WorkerUpdateSender {
   /** Ids of the connections whose node has changed assignments. */
   private readonly dirty = new Set<number>();
   private readonly pace = new FlushThrottle(DISPATCH_CHANGES_MS);
-  /** Absent in the recordings of earlier releases, whose pause was fixed. */
-  private readonly pauseMsMax: number | undefined = DISPATCH_PAUSE_MS_MAX;
   private membersDueAt: Instant | undefined;
 
   constructor(view: ClusterView, roster: ConnectionTable, open: SecretDecryptor) {
@@ -109,7 +107,7 @@ export class WorkerUpdateSender {
     const dueAt = this.wakeAt();
     if (dueAt === undefined || dueAt > ctx.now) return;
     const tables = this.flushTables(ctx.now);
-    this.pace.flushed(ctx.now, this.limitPause(getBroadcastPauseMs(tables, this.roster.size)));
+    this.pace.flushed(ctx.now, limitPause(getBroadcastPauseMs(tables, this.roster.size)));
     for (const message of [...this.certificates.flush(), ...tables]) {
       if (message === undefined) continue;
       for (const { id } of this.roster.live()) {
@@ -139,13 +137,9 @@ export class WorkerUpdateSender {
     if (routes.length === 0 && now < (this.membersDueAt ?? now)) return [];
     const members = this.members.flush(this.view);
     const further = this.roster.size - DISPATCH_MEMBERS_WORKERS_MIN;
-    const pauseMs = this.limitPause(further * DISPATCH_MEMBERS_PAUSE_MS);
+    const pauseMs = limitPause(further * DISPATCH_MEMBERS_PAUSE_MS);
     if (members.length > 0 && pauseMs > 0) this.membersDueAt = later(now, pauseMs);
     return [...routes, ...members];
-  }
-
-  private limitPause(pauseMs: number): number {
-    return Math.min(pauseMs, this.pauseMsMax ?? 0);
   }
 }
 
@@ -160,4 +154,8 @@ function getBroadcastPauseMs(messages: readonly MessageToWorker[], workers: numb
     .reduce((sum, { length }) => sum + length, 0);
   const eachMs = messages.length * DISPATCH_MESSAGE_PAUSE_MS + tasks * DISPATCH_BACKEND_PAUSE_MS;
   return Math.floor(workers * eachMs);
+}
+
+function limitPause(pauseMs: number): number {
+  return Math.min(pauseMs, DISPATCH_PAUSE_MS_MAX);
 }

@@ -10,6 +10,7 @@
 
 import { type NodeId, taskId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
+import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { slotKey } from "@skein/common/model/task";
@@ -18,11 +19,7 @@ import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
-import {
-  acceptsNewTask,
-  isExcludedByReservation,
-  isReservationInEffect,
-} from "../scheduler/availability.ts";
+import { acceptsNewTask, isExcludedByReservation } from "../scheduler/availability.ts";
 import { findUnmetConstraint } from "../scheduler/constraint.ts";
 import { getPlacementSpec } from "../scheduler/pipeline.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
@@ -103,23 +100,19 @@ export function findMisplacedTasks(
     if (task.pinnedTo !== undefined) continue; // global.ts removes its slot.
     if (isLeftToFinish(view, service, task)) continue;
     const node = view.nodes.get(task.nodeId);
-    const reason = node && explainMisfit(view, node, getPlacementSpec(view, task).constraints);
+    const reason = node && explainMisfit(node, getPlacementSpec(view, task).constraints);
     if (reason !== undefined) items.push(...buildShutdownItems(task, reason));
   }
   return items;
 }
 
 /** Returns undefined if a task with these constraints may stay on the node. */
-function explainMisfit(
-  view: ClusterView,
-  node: Node,
-  constraints: readonly string[],
-): string | undefined {
-  if (node.spec.availability !== "active" && !isReservationInEffect(view, node)) return undefined;
+function explainMisfit(node: Node, constraints: readonly string[]): string | undefined {
+  if (node.spec.availability !== "active" && !isNodeReserved(node.spec)) return undefined;
   const name = node.description.hostname;
   const unmet = findUnmetConstraint(constraints, node);
   if (unmet !== undefined) return `node ${name} no longer satisfies ${unmet}`;
-  return isExcludedByReservation(view, node, constraints) ? `node ${name} is reserved` : undefined;
+  return isExcludedByReservation(node, constraints) ? `node ${name} is reserved` : undefined;
 }
 
 /**
@@ -135,7 +128,7 @@ function findOverLimit(view: ClusterView, service: Service): readonly SetDesired
       return [];
     const node = view.nodes.get(task.nodeId);
     if (node === undefined || task.taskIndex !== service.taskIndex) return [];
-    if (!acceptsNewTask(view, node, constraints)) return [];
+    if (!acceptsNewTask(node, constraints)) return [];
     const count = (counts.get(node.id) ?? 0) + 1;
     counts.set(node.id, count);
     if (count <= max || isLeftToFinish(view, service, task)) return [];

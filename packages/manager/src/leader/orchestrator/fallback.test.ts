@@ -7,8 +7,8 @@ import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 const ENDED = "worker process exited: connection refused";
 
 /** web.1 runs on w1. The spare nodes join afterwards. */
-function running(spare = ["w2", "w3"], shape: ServiceShape = {}, version?: number) {
-  const cluster = new SmallCluster(5, version);
+function running(spare = ["w2", "w3"], shape: ServiceShape = {}) {
+  const cluster = new SmallCluster();
   cluster.join("w1");
   cluster.create("web", shape);
   cluster.converge();
@@ -144,16 +144,6 @@ describe("the task of a node that is down", () => {
     cluster.down("w1", "worker was stopped", "stopped");
     cluster.settle();
     expect(cluster.describe("web")[0]).to.equal("web.1 w1 running wanted=shutdown");
-  });
-
-  it("is stopped at once while a manager of an earlier release is a member", () => {
-    const cluster = running(["w2"], {}, 4);
-    cluster.down("w1");
-    cluster.converge();
-    expect(cluster.describe("web")).to.deep.equal([
-      "web.1 w1 running wanted=shutdown",
-      "web.1 w2 running",
-    ]);
   });
 
   it("is removed first when the service scales down", () => {

@@ -21,7 +21,7 @@ export function findNodesWithoutSlot(
       (node) =>
         !taken.has(node.id) &&
         node.status.state === "ready" &&
-        acceptsNewTask(view, node, service.spec.task.constraints) &&
+        acceptsNewTask(node, service.spec.task.constraints) &&
         isNodeEligible(view, service, node),
     );
 }
@@ -40,7 +40,7 @@ export function findIneligibleSlots(
     const node = view.nodes.get(slot.pinnedTo);
     if (node === undefined || node.spec.availability === "drain") return true;
     const { constraints } = service.spec.task;
-    return isExcludedByReservation(view, node, constraints) || !isNodeEligible(view, service, node);
+    return isExcludedByReservation(node, constraints) || !isNodeEligible(view, service, node);
   });
 }
 

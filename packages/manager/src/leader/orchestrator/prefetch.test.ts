@@ -20,8 +20,8 @@ const isNew = ({ spec }: Task) => spec.process.image.endsWith(digest(2));
 
 /** The service `web` runs version 1 of a bundle. */
 class BundleCluster extends SmallCluster {
-  constructor(nodes: readonly string[], shape: ServiceShape = {}, commandVersion?: number) {
-    super(5, commandVersion);
+  constructor(nodes: readonly string[], shape: ServiceShape = {}) {
+    super();
     for (const name of nodes) {
       this.join(name);
       this.setDescription(name, { namespaces: ["mounts", "leases"] });
@@ -175,17 +175,13 @@ describe("an update with nodes that cannot unpack (O24)", () => {
     expect(isNew(cluster.task("web", 1))).to.equal(true);
   });
 
-  it("does not wait for a node that is down, or below command version 16", () => {
+  it("does not wait for a node that is down", () => {
     const cluster = new BundleCluster(["a", "b"]);
     cluster.release();
     cluster.prefetch([], 1);
     cluster.down("b");
     cluster.converge();
     expect(isNew(cluster.task("web", 1))).to.equal(true);
-
-    const mixed = new BundleCluster(["a"], {}, 15);
-    mixed.release();
-    expect(isNew(mixed.task("web", 1))).to.equal(true);
   });
 
   it("stops no task on the only node if its disk is full, even with the same bundle", () => {

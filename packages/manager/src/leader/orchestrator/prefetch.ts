@@ -9,7 +9,6 @@
  */
 
 import { coversContent, listTaskContent } from "@skein/common/image/task-content";
-import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
@@ -24,12 +23,12 @@ import { listSlotStates } from "./slot-state.ts";
 import { isRollback } from "./update-config.ts";
 
 /** The nodes that may get a task of the current version. */
-export function listEligibleNodes(view: ClusterView, service: Service): readonly Node[] {
+function listEligibleNodes(view: ClusterView, service: Service): readonly Node[] {
   const { task: spec } = service.spec;
-  const needs = listMachineNeeds(view, { spec, ports: service.ports });
+  const needs = listMachineNeeds(view, spec);
   return view.nodes
     .list()
-    .filter((node) => node.status.state !== "down" && acceptsNewTask(view, node, spec.constraints))
+    .filter((node) => node.status.state !== "down" && acceptsNewTask(node, spec.constraints))
     .filter((node) => isNodeEligible(view, service, node) && needs.every((n) => n.isMet(node)));
 }
 
@@ -47,7 +46,7 @@ export const listPrefetchingNodes = cacheByService((view, service): readonly Nod
   const isNeeded = listSlotStates(view, service).some(
     ({ task }) => task && needsPrefetch(view, service, task),
   );
-  if (!isNeeded || !hasFeature(view.cluster, "prefetch")) return [];
+  if (!isNeeded) return [];
 
   const done = new Set(service.prefetched?.map(({ nodeId }) => nodeId));
   return listEligibleNodes(view, service).filter(({ id }) => !done.has(id));

@@ -15,7 +15,6 @@
  *       fallback (fallback.ts). `SuspicionLimits` bounds how many are replaced at once.
  */
 import { taskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { isTerminal } from "@skein/common/model/task-state";
 import { addStoreTime } from "@skein/common/time";
@@ -104,7 +103,7 @@ function planSuccessor(
     const servesUntil = addStoreTime(now, DRAIN_OVERLAP_MS_MAX);
     return buildFillSlotItem(service, slot, { ...successor, servesUntil });
   }
-  const isKept = suspicion !== undefined && hasFeature(view.cluster, "fallbacks");
+  const isKept = suspicion !== undefined;
   const stopping = [isKept ? undefined : task, ...others().filter((other) => !isTaskWanted(other))];
   const { startAt } = retry ?? waitForPredecessors(context, service, stopping);
   return buildFillSlotItem(service, slot, {

@@ -6,7 +6,6 @@
  * none, so its update hangs forever if the new task cannot be placed.)
  */
 
-import { hasFeature } from "@skein/common/model/features";
 import type { Service, UpdateStatus } from "@skein/common/model/service";
 import {
   hasWarningCode,
@@ -88,7 +87,7 @@ export function getUpdatePhase(
 
   // As in Swarm, a slot is done once a task has outlasted the monitor period. Otherwise a program
   // that exits every few seconds could keep the update open for ever.
-  const lasted = attempts.find((other) => hasFailed(other) && !isMonitored(view, service, other));
+  const lasted = attempts.find((other) => hasFailed(other) && !isMonitored(service, other));
   if (lasted !== undefined && isUpdateRunning(service)) {
     return { kind: "settled", since: storeTime(service.trial?.since ?? getServingSince(lasted)) };
   }
@@ -131,8 +130,7 @@ function findFailure(
     (task !== state.task || decideSlot(view, state).kind === "replace");
   const [first, second] = attempts.filter(
     (task) =>
-      isUnhealthy(task) ||
-      (hasFailed(task) && isMonitored(view, service, task) && !isRetried(task)),
+      isUnhealthy(task) || (hasFailed(task) && isMonitored(service, task) && !isRetried(task)),
   );
 
   // A check that once passed may have failed with the database. The task's replacement decides.
@@ -148,8 +146,8 @@ export function hasFailed(task: Task): boolean {
 }
 
 /** True if the task's end counts against the update. */
-function isMonitored(view: ClusterView, service: Service, task: Task): boolean {
-  const since = hasFeature(view.cluster, "trials") ? task.servingSince : task.runningSince;
+function isMonitored(service: Service, task: Task): boolean {
+  const since = task.servingSince;
   const hasNeverServed = since === undefined || isAwaitingCutover(service);
   if (hasNeverServed) return true;
 

@@ -9,8 +9,8 @@ import { acceptsNewTask } from "./availability.ts";
 const LABELS = { "skein.reserved": "true", zone: "a" };
 const ON_MANAGER = { constraints: ["node.role == manager"] };
 
-function createCluster(spec: Partial<NodeSpec> = {}, version?: number): SmallCluster {
-  const cluster = new SmallCluster(5, version);
+function createCluster(spec: Partial<NodeSpec> = {}): SmallCluster {
+  const cluster = new SmallCluster();
   cluster.join("m1", { role: "manager", availability: "pause", labels: LABELS, ...spec });
   cluster.join("w1");
   return cluster;
@@ -35,7 +35,7 @@ describe("a reserved node", () => {
     const isSelected = selecting.includes(text);
     it(`is ${isSelected ? "" : "not "}selected by ${text}`, () => {
       const cluster = createCluster();
-      expect(acceptsNewTask(cluster.view, cluster.node("m1"), [text])).to.equal(isSelected);
+      expect(acceptsNewTask(cluster.node("m1"), [text])).to.equal(isSelected);
     });
   }
 
@@ -62,9 +62,9 @@ describe("a reserved node", () => {
     expect(cluster.slot("proxy", 1).reason).to.equal("node m1 is reserved");
   });
 
-  it("takes nothing when drained, without the label, or before command version 6", () => {
+  it("takes nothing when drained, or without the label", () => {
     const drained = createCluster({ availability: "drain" });
-    for (const cluster of [drained, createCluster({ labels: {} }), createCluster({}, 5)]) {
+    for (const cluster of [drained, createCluster({ labels: {} })]) {
       cluster.create("proxy", { task: ON_MANAGER });
       expect(listNodes(cluster, "proxy")).to.deep.equal([undefined]);
     }

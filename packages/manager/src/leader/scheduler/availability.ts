@@ -3,38 +3,22 @@
  * or drained node none. A reserved node (`isNodeReserved`) runs only the tasks whose constraints
  * select it, like a node with a taint in Kubernetes.
  *
- * A reserved node is stored as paused. So a leader of an earlier release places nothing there, and
- * stops nothing there.
+ * A reserved node is stored as paused.
  */
 import type { Constraint } from "@skein/common/model/constraint";
 import { isLabelKey } from "@skein/common/model/constraint";
-import { hasFeature } from "@skein/common/model/features";
 import { isNodeReserved, type Node } from "@skein/common/model/node";
-import type { ClusterView } from "../../store/view.ts";
 import { meetsConstraint, parseCachedConstraint } from "./constraint.ts";
 
 /** Whether the node's availability admits a new task with these constraints. */
-export function acceptsNewTask(
-  view: ClusterView,
-  node: Node,
-  constraints: readonly string[],
-): boolean {
+export function acceptsNewTask(node: Node, constraints: readonly string[]): boolean {
   if (node.spec.availability === "active") return true;
-  return isReservationInEffect(view, node) && selectsNode(constraints, node);
+  return isNodeReserved(node.spec) && selectsNode(constraints, node);
 }
 
 /** Whether a task with these constraints must leave the node, because the node is reserved. */
-export function isExcludedByReservation(
-  view: ClusterView,
-  node: Node,
-  constraints: readonly string[],
-): boolean {
-  return isReservationInEffect(view, node) && !selectsNode(constraints, node);
-}
-
-/** Until every manager supports reservations, a reserved node is only paused. */
-export function isReservationInEffect({ cluster }: ClusterView, { spec }: Node): boolean {
-  return isNodeReserved(spec) && hasFeature(cluster, "reservedNodes");
+export function isExcludedByReservation(node: Node, constraints: readonly string[]): boolean {
+  return isNodeReserved(node.spec) && !selectsNode(constraints, node);
 }
 
 const IDENTITY_KEYS = ["node.id", "node.hostname", "node.ip"];

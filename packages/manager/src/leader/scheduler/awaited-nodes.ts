@@ -6,6 +6,7 @@
 
 import type { NodeId, ServiceId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
+import { isNodeReserved } from "@skein/common/model/node";
 import type { Task } from "@skein/common/model/task";
 import { type StoreTime, storeTime } from "@skein/common/time";
 import { NODE_RETURN_WAIT_MS, OUTAGE_GAP_MS } from "../../limits.ts";
@@ -14,20 +15,19 @@ import { hasFallbackRecovered } from "../../store/fallback.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { findOutages } from "../../store/outage.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isReservationInEffect } from "./availability.ts";
 
 /** Notes the nodes that were in use when the managers stopped, each with its last session. */
 export function describeColdStart(view: ClusterView, now: StoreTime): ColdStart {
   // Store time stands still while no manager runs, so `since` of such a node is recent.
   const known = view.nodes
     .list()
-    .filter((node) => takesTasks(view, node))
+    .filter((node) => takesTasks(node))
     .filter(({ status }) => status.state === "ready" || isRecent(view, status.since));
   return { at: now, sessions: new Map(known.map(({ id, status }) => [id, status.session])) };
 }
 
-function takesTasks(view: ClusterView, node: Node): boolean {
-  return node.spec.availability === "active" || isReservationInEffect(view, node);
+function takesTasks(node: Node): boolean {
+  return node.spec.availability === "active" || isNodeReserved(node.spec);
 }
 
 function isRecent({ time }: ClusterView, since: number | undefined): boolean {
@@ -104,7 +104,7 @@ function listColdStartDeadlines({ view, coldStart }: ControllerContext): readonl
   let first: number | undefined;
   for (const [id, session] of sessions) {
     const node = view.nodes.get(id);
-    if (node === undefined || !takesTasks(view, node)) continue;
+    if (node === undefined || !takesTasks(node)) continue;
     if (node.status.session === session) missing.push(id);
     // A reserved manager returns with the leader, and takes no tasks of other nodes.
     else if (node.spec.availability === "active") {

@@ -53,8 +53,8 @@ function staysLocal({ labels, task }: ServiceSpec): boolean {
   return labels["skein.stay-local"] === "true" || usesNodeFiles(task);
 }
 
-function fitsNode(view: ClusterView, task: TaskSpec, node: Node): boolean {
-  return matchesPlacement(task, node) && !isExcludedByReservation(view, node, task.constraints);
+function fitsNode(task: TaskSpec, node: Node): boolean {
+  return matchesPlacement(task, node) && !isExcludedByReservation(node, task.constraints);
 }
 
 /**
@@ -62,7 +62,7 @@ function fitsNode(view: ClusterView, task: TaskSpec, node: Node): boolean {
  * That is none if its constraints leave no local node, and never one on which it has run.
  */
 function listAvoidedNodes(view: ClusterView, { name, labels, task }: ServiceSpec): readonly Node[] {
-  const fits = (node: Node): boolean => fitsNode(view, task, node);
+  const fits = (node: Node): boolean => fitsNode(task, node);
   const { local, joined } = groupNodes(view);
   // Every scheduler run asks for each waiting service, so the few local nodes are checked first.
   if (labels["skein.stay-local"] === "false" || !local.some(fits)) return [];
@@ -81,7 +81,7 @@ export function listUsableJoinedNodes(view: ClusterView, spec: ServiceSpec): rea
   const avoided = staysLocal(spec) ? listAvoidedNodes(view, spec) : [];
   return listJoinedNodes(view)
     .filter((node) => node.description.engineVersion !== "" && !avoided.includes(node))
-    .filter((node) => fitsNode(view, spec.task, node));
+    .filter((node) => fitsNode(spec.task, node));
 }
 
 /** Undefined if every node that fits the service may be expected to have its files. */
@@ -112,10 +112,7 @@ function chooseSpreadRemedy({ task }: ServiceSpec): string {
 export function listUnfitJoinedNodes(view: ClusterView, spec: ServiceSpec): readonly Node[] {
   return listAvoidedNodes(view, spec).filter(
     (node) =>
-      staysLocal(spec) ||
-      listMachineNeeds(view, { spec: spec.task, ports: spec.ports }).some(
-        (need) => !need.isMet(node),
-      ),
+      staysLocal(spec) || listMachineNeeds(view, spec.task).some((need) => !need.isMet(node)),
   );
 }
 

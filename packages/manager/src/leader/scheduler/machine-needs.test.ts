@@ -14,8 +14,8 @@ const VIEW = {
 const node = (namespaces: readonly string[], more: object = {}) =>
   ({ description: { namespaces, address: "192.0.2.20", ...more } }) as unknown as Node;
 
-function listUnmet(on: Node, process: object, spec: object = {}, ports: readonly object[] = []) {
-  const task = { spec: { process: { image: "host", labels: {}, ...process }, ...spec }, ports };
+function listUnmet(on: Node, process: object, spec: object = {}) {
+  const task = { process: { image: "host", labels: {}, ...process }, ...spec };
   return listMachineNeeds(VIEW, task as never).filter((need) => !need.isMet(on));
 }
 const unmet = (...args: Parameters<typeof listUnmet>) => listUnmet(...args).map(({ name }) => name);
@@ -33,20 +33,15 @@ describe("scheduler: what a task needs from a machine", () => {
     const refusals = (storage: string | undefined, ...capabilities: readonly string[]) =>
       unmet(node(["mounts", ...capabilities]), { mounts: [{ kind: "volume", storage }] });
 
-    it("go to no older node, which would create an empty directory", () => {
-      expect(refusals(undefined)).to.deep.equal([]);
-      expect(refusals("bind")).to.deep.equal(["volume-options"]);
-      expect(refusals("bind", "volume-options")).to.deep.equal([]);
-    });
-
     it("go only to nodes that may mount their file system", () => {
-      expect(refusals("network", "volume-options")).to.deep.equal(["volume-mounts"]);
-      expect(refusals("network", "volume-options", "volume-mounts")).to.deep.equal([]);
+      expect(refusals("bind")).to.deep.equal([]);
+      expect(refusals("network")).to.deep.equal(["volume-mounts"]);
+      expect(refusals("network", "volume-mounts")).to.deep.equal([]);
     });
   });
 
   describe("container images", () => {
-    it("go to nodes that have crun, which an older node never reports", () => {
+    it("go to nodes that have crun", () => {
       expect(unmet(node(["mounts", "images"]), { image: IMAGE })).to.deep.equal([]);
       expect(causes(node(["mounts"]), { image: IMAGE }).join()).to.match(/^crun is not installed/);
       expect(causes(node([]), { image: IMAGE }).join()).to.match(/^user namespaces are not/);
@@ -85,14 +80,6 @@ describe("scheduler: what a task needs from a machine", () => {
       expect(unmet(node([name]), { labels: OWN }, internal)).to.deep.equal([]);
       expect(unmet(node([]), { labels: OWN }, internal)).to.deep.equal([name]);
       expect(unmet(node([name]), {}, internal)).to.deep.equal([name]);
-    });
-
-    it("place a host-mode port with a loopback address on no older node", () => {
-      const name = "loopback-ports";
-      const ports = (mode: string) => [{ mode, hostAddress: "127.0.0.1" }];
-      expect(unmet(node([]), {}, {}, ports("host"))).to.deep.equal([name]);
-      expect(unmet(node([name]), {}, {}, ports("host"))).to.deep.equal([]);
-      expect(unmet(node([]), {}, {}, ports("ingress"))).to.deep.equal([]);
     });
   });
 });

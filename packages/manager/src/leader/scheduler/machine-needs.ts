@@ -1,23 +1,17 @@
 /** Everything that a task needs from a machine, whatever else runs there. */
 
 import { parsePinnedImage } from "@skein/common/image/reference";
-import {
-  type Capability,
-  formatCapabilityRelease,
-  hasCapability,
-} from "@skein/common/model/capabilities";
+import { type Capability, hasCapability } from "@skein/common/model/capabilities";
 import {
   findMachineFault,
   formatMachineFault,
   IMAGE_CHECKS,
   type MachineCheck,
 } from "@skein/common/model/machine-fault";
-import { isExtendedMount } from "@skein/common/model/mount";
 import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { isSingleton } from "@skein/common/model/singleton";
-import type { Task } from "@skein/common/model/task";
 import {
   isInternalOnly,
   NOT_ISOLATED_TEXT,
@@ -37,17 +31,14 @@ export interface MachineNeed {
   findCause?(node: Node): string | undefined;
 }
 
-type NeedingTask = Pick<Task, "spec" | "ports">;
-
-export function listMachineNeeds(view: ClusterView, task: NeedingTask): readonly MachineNeed[] {
-  const { spec } = task;
+export function listMachineNeeds(view: ClusterView, spec: TaskSpec): readonly MachineNeed[] {
   const isImage = parsePinnedImage(spec.process.image) !== undefined;
   const hasOwnNetwork = !spec.hostNetwork && wantsOwnNetwork(spec.process.labels, isImage);
   return [
     needLimits(spec),
     needMountNamespace(spec.process),
     isImage ? needContainers(hasOwnNetwork) : hasOwnNetwork && OWN_NETWORK,
-    ...listCapabilityNeeds(task),
+    ...listCapabilityNeeds(spec),
     needIsolation(view, spec, hasOwnNetwork),
   ].flatMap((need) => need || []);
 }
@@ -101,7 +92,6 @@ function needContainers(hasOwnNetwork: boolean): MachineNeed {
     lack: "images cannot run",
     isMet: (node) => hasCapability(node, "images") && !findReportedCause(node, checks),
     describe: () => "cannot run images",
-    // Earlier releases report no faults, and until all managers are upgraded none are stored.
     findCause: (node) =>
       findReportedCause(node, checks) ??
       (hasCapability(node, "mounts")
@@ -124,39 +114,21 @@ function findNetworkFault(node: Node): string | undefined {
   return findReportedCause(node, ["namespaces", "nftables"]);
 }
 
-function needCapability(
-  name: Capability,
-  lack: string,
-  note = `they need ${formatCapabilityRelease(name)}`,
-): MachineNeed {
+function needCapability(name: Capability, lack: string, note: string): MachineNeed {
   return { name, lack, note, isMet: (node) => hasCapability(node, name) };
 }
 
-function listCapabilityNeeds({ spec, ports }: NeedingTask): readonly (MachineNeed | false)[] {
+function listCapabilityNeeds(spec: TaskSpec): readonly (MachineNeed | false)[] {
   const { mounts = [] } = spec.process;
   return [
     // The worker must be able to stop the task when its lease expires.
-    isSingleton(spec) &&
-      needCapability(
-        "leases",
-        "singletons not supported",
-        `they need Linux and ${formatCapabilityRelease("leases")}`,
-      ),
-    // An older worker would drop a volume's options, and give the task an empty directory.
-    mounts.some(({ storage }) => storage) &&
-      needCapability("volume-options", "volume options not supported"),
+    isSingleton(spec) && needCapability("leases", "singletons not supported", "they need Linux"),
     mounts.some(({ storage = "bind" }) => storage !== "bind") &&
       needCapability(
         "volume-mounts",
         "a volume's file system cannot be mounted",
         "that needs root",
       ),
-    // An older worker would drop a subpath, and show the task the whole volume.
-    mounts.some(isExtendedMount) &&
-      needCapability("extended-mounts", "subpaths, bundle mounts and tmpfs options not supported"),
-    // An older worker would not publish such a port.
-    ports.some(({ mode, hostAddress }) => mode === "host" && hostAddress) &&
-      needCapability("loopback-ports", "loopback ports not supported"),
   ];
 }
 
@@ -173,9 +145,6 @@ function needIsolation(
     name: "internal-networks",
     lack: "internal networks cannot be enforced",
     isMet: (node) => hasOwnNetwork && hasCapability(node, "internal-networks"),
-    findCause: () =>
-      hasOwnNetwork
-        ? `that needs Linux and ${formatCapabilityRelease("internal-networks")}.`
-        : NOT_ISOLATED_TEXT,
+    findCause: () => (hasOwnNetwork ? "that needs Linux." : NOT_ISOLATED_TEXT),
   };
 }

@@ -31,7 +31,7 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
   const needs: TaskRequirements = {
     task,
     constraints: constraints.map(parseCachedConstraint),
-    mayUseReserved: (node) => acceptsNewTask(view, node, constraints),
+    mayUseReserved: (node) => acceptsNewTask(node, constraints),
     platforms: spec.platforms,
     hostPorts: hostPortKeys(task.ports),
     generic: Object.entries(task.spec.generic ?? {}),
@@ -42,7 +42,7 @@ export function buildPipeline(view: ClusterView, task: Task): FilterPipeline {
   const machineNeeds = [
     files,
     needLocalNode(view, task),
-    ...listMachineNeeds(view, task),
+    ...listMachineNeeds(view, task.spec),
     needContent(view, task),
   ];
   const filters = listNodeFilters(machineNeeds.filter((need) => need !== undefined));

@@ -5,8 +5,8 @@ import fc from "fast-check";
 import { buildVolumeList } from "../../api/volumes/listing.ts";
 import { listUnplacedBinds, planBindReports } from "../../api/volumes/locate-binds.ts";
 import { findVolumeProblem } from "../../api/volumes/problems.ts";
-import { versionToPropose } from "../../replication/encode-command.ts";
 import type { Command } from "../../store/command.ts";
+import { requiredCommandVersion } from "../../store/command-version.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { FALLBACK_REPORT_MS } from "../orchestrator/fallback.ts";
 import { type ServiceShape, serviceSpec, taskSpec } from "../orchestrator/small-cluster.testing.ts";
@@ -194,19 +194,10 @@ describe("a service with a labelled bind source", () => {
   });
 
   it("needs command version 10, also in a held change", () => {
-    for (const shape of [binding(), withMount({ kind: "image" })]) {
-      const spec = serviceSpec("app", shape);
-      expect(versionToPropose({ kind: "create-service", spec } as Command)).to.equal(10);
-      expect(versionToPropose({ kind: "hold-service", change: { spec } } as Command)).to.equal(10);
-    }
-  });
-
-  it("waits for a current worker if it mounts a subpath", () => {
-    cluster.create("app", withMount({ kind: "volume", source: "data", subpath: "a" }));
-    expect(cluster.where("app")).to.include(
-      "not supported on 3 nodes: they need Skein 0.9.0 or later",
+    const spec = serviceSpec("app", withMount({ kind: "image" }));
+    expect(requiredCommandVersion({ kind: "create-service", spec } as Command)).to.equal(10);
+    expect(requiredCommandVersion({ kind: "hold-service", change: { spec } } as Command)).to.equal(
+      10,
     );
-    describeNode("w3", "extended-mounts");
-    expect(cluster.where("app")).to.equal("w3");
   });
 });

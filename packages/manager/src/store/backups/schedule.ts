@@ -9,7 +9,6 @@
 
 import { type CronSchedule, lastCronTime } from "@skein/common/cron";
 import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
-import { hasFeature } from "@skein/common/model/features";
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import type { Secret } from "@skein/common/model/secret";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -49,7 +48,7 @@ export function parseBackupSettings(
 /** What the managers are to do, or why they cannot. Undefined if no backups are scheduled. */
 export function readBackupPlan(view: ClusterView): Result<BackupPlan | undefined, string> {
   const { labels = {} } = view.cluster ?? {};
-  if (!hasFeature(view.cluster, "backups") || isRehearsal(view)) return ok(undefined);
+  if (isRehearsal(view)) return ok(undefined);
   const settings = parseBackupSettings(labels);
   if (!settings.ok) return settings;
   if (settings.value === undefined) return ok(undefined);

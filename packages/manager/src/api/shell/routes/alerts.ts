@@ -5,7 +5,6 @@ import {
   type WebhookResponse,
   webhookRequestSchema,
 } from "@skein/common/model/alert";
-import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import { decodeWith } from "@skein/common/schema";
 import {
   ApiException,
@@ -55,9 +54,6 @@ const alertCreate = skeinHandler("add the webhook", [], async (backend, request)
 const CANNOT_ADD = "Cannot add the webhook";
 
 function checkCanAdd({ view }: ApiBackend, name: string): void {
-  if (!hasFeature(view.cluster, "alerts")) {
-    throw new ApiException(503, "newer-version", `${CANNOT_ADD}: ${OLD_MANAGER}`);
-  }
   if (view.secretByName(getWebhookSecretName(name)) !== undefined) {
     const reason = `the name ${name} is in use\nChoose another with --name.`;
     throw new ApiException(409, "webhook-name-taken", `${CANNOT_ADD}: ${reason}`);

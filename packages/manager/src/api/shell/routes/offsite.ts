@@ -14,7 +14,6 @@ import { decodeWith } from "@skein/common/schema";
 import { errorReply, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { describeOffsite } from "../../../backups/offsite-status.ts";
 import { isRehearsal } from "../../../store/rehearsal.ts";
-import { requireFeature } from "../../require-feature.ts";
 import type { ApiBackend } from "../backend.ts";
 import { proposeWrite } from "../handler.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
@@ -67,7 +66,6 @@ const configure = skeinHandler("use the destination", [], async (backend, reques
   if (view.cluster === undefined || offsite === undefined) {
     return errorReply(503, "not-ready", `${CANNOT}: the cluster is still initializing\nTry again.`);
   }
-  orThrow(requireFeature(view.cluster, "volumeSets", "schedule off-site backups"));
   const times = parseCron(schedule);
   if (!times.ok) return reject(`the schedule is invalid: ${times.error}`);
   const creation = (await offsite.load()).create(id, destination.value);

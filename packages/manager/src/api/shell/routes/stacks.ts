@@ -9,10 +9,9 @@ import { ok, type Result } from "@skein/common/result";
 import { json, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { encode } from "@skein/common/wire/codec";
 import { isMap, type YamlTree } from "@skein/compose/tree";
-import { versionToPropose } from "../../../replication/encode-command.ts";
+import { findVersionError } from "../../../replication/encode-command.ts";
 import type { CommandOf } from "../../../store/command.ts";
 import { listWrittenSpecs } from "../../../store/command-version.ts";
-import { unsupportedCommandVersion } from "../../../store/errors.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { listRemovalWarnings } from "../../service-warnings.ts";
 import { listDeployedDigests } from "../../spec-digests.ts";
@@ -62,11 +61,9 @@ const stackDeploy = linearizable(async (backend, request) => {
   const body = orThrow(jsonBody(request));
   const dry = orThrow(parseBoolParameter("dry-run", getParameter(request, "dry-run")));
   const read = orThrow(readDeployment(request.subject, body));
-  const isAware = orThrow(parseBoolParameter("paths", getParameter(request, "paths")));
-  const paths = orThrow(readPathRequest(Reflect.get(Object(body), "Paths"), isAware));
-  // The released clients that know paths are also those that compare `SpecDigests`.
-  const stackRequest = { ...read, ...paths, forbidsAutomaticRollback: !isAware };
-  return deploy(backend, request, { stackRequest, dry });
+  const knowsPaths = orThrow(parseBoolParameter("paths", getParameter(request, "paths")));
+  const paths = orThrow(readPathRequest(Reflect.get(Object(body), "Paths"), knowsPaths));
+  return deploy(backend, request, { stackRequest: { ...read, ...paths }, dry });
 });
 
 const stackRollback = linearizable(async (backend, request) => {
@@ -159,12 +156,7 @@ async function deploy(
   return withAdmittedPorts(backend, { what, command, newPorts }, async () => {
     const operation = `deployment of stack ${stackRequest.name}`;
     if (dry) {
-      const needed = versionToPropose(command);
-      const version = backend.view.cluster?.clusterVersion ?? needed;
-      const refusal =
-        needed > version
-          ? unsupportedCommandVersion(needed, version).error
-          : backend.rehearse(command);
+      const refusal = findVersionError(backend.view, command) ?? backend.rehearse(command);
       // The client pushes the bundles of its paths only after a dry run.
       const isRefused = refusal !== undefined && refusal.code !== "bundle-not-found";
       return isRefused ? requestFailureReply(refusal, request, operation) : done();

@@ -1,7 +1,6 @@
 /** /swarm: the cluster's trust settings and join tokens. Also `/skein/v1/ca`, for managers. */
 
 import { apiError, badRequest, type Checked } from "@skein/common/api/api-error";
-import { pickChangedLabels } from "@skein/common/api/cluster-labels";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
 import { readSwarmSpec, type SwarmSettings } from "@skein/common/api/swarm-spec";
 import type { Cluster } from "@skein/common/model/cluster";
@@ -20,7 +19,6 @@ import type { CaServer } from "../../../trust/ca-server.ts";
 import { formatJoinTokens } from "../../../trust/keyring.ts";
 import { buildSwarmTlsInfo } from "../../../trust/root-certificates.ts";
 import { clusterToEngine } from "../../engine/swarm.ts";
-import { requireLabelFeatures } from "../../require-feature.ts";
 import { getSwarmSettings, validateSwarmVersion } from "../../update-swarm.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
@@ -66,8 +64,6 @@ const swarmUpdate = idempotentWrite(
     const settings = orThrow(readSwarmSpec(body, getSwarmSettings(cluster)));
     const trust = orThrow(await nextTrust(known, settings, request));
     const { taskHistoryLimit, labels } = settings;
-    const sent = pickChangedLabels(cluster.labels ?? {}, labels);
-    orThrow(requireLabelFeatures(cluster, sent, "cluster", "set"));
     const changed = { labels, taskHistoryLimit, ...diffNewerSettings(cluster, settings) };
     if (backend.config.local && changed.publishAddresses !== undefined) {
       const reason = "it does not apply to a local cluster\nUse skein up --listen ADDRESS.";

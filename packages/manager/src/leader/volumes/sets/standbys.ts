@@ -162,7 +162,7 @@ export function explainUnpromotable(
 function explainBarred(view: ClusterView, set: VolumeSet, node: Node): string | undefined {
   const services = listSetServices(view, set);
   const isReserved = services.some(({ spec }) =>
-    isExcludedByReservation(view, node, spec.task.constraints),
+    isExcludedByReservation(node, spec.task.constraints),
   );
   const name = nodeName(node);
   const unfit = services.find(({ spec }) => !mayHavePlatform(node, spec.task.platforms))?.spec.name;

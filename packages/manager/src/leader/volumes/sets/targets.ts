@@ -93,9 +93,7 @@ export function createTargetCheck(
       if (why) return `node ${nodeName(node)} cannot run ${task.serviceName} (${why})`;
       if (candidate) tracker.place(task, candidate);
     }
-    const isClosed = services.some(
-      ({ spec }) => !acceptsNewTask(view, node, spec.task.constraints),
-    );
+    const isClosed = services.some(({ spec }) => !acceptsNewTask(node, spec.task.constraints));
     return isClosed ? `node ${nodeName(node)} accepts no new tasks` : undefined;
   };
   return (node) => {

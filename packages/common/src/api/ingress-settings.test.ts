@@ -1,16 +1,12 @@
-import { mergeClusterLabels } from "@skein/common/api/cluster-labels";
-import { readIngressSettings } from "@skein/common/model/ingress-settings";
 import { expect } from "chai";
-import type { ClusterView } from "../store/view.ts";
-import { findIngressProblems } from "./ingress-settings.ts";
-import { requireLabelFeatures } from "./require-feature.ts";
+import { readIngressSettings } from "../model/ingress-settings.ts";
+import { mergeClusterLabels } from "./cluster-labels.ts";
 
 const PROXIES = "skein.ingress.trusted-proxies";
 
-function update(name: string, value: string, labels = {}, clusterVersion = 11) {
+function update(name: string, value: string, labels = {}) {
   const sent = { [`skein.ingress.${name}`]: value };
-  const gate = requireLabelFeatures({ clusterVersion }, sent, "cluster", "set");
-  const merged = gate.ok ? mergeClusterLabels(labels, sent) : gate;
+  const merged = mergeClusterLabels(labels, sent);
   return merged.ok ? readIngressSettings(merged.value) : JSON.stringify(merged.error);
 }
 
@@ -43,25 +39,4 @@ describe("the cluster's ingress settings", () => {
   for (const [name, value, error] of invalid) {
     it(`reject ${name}=${value}`, () => expect(update(name, value)).to.include(error));
   }
-
-  it("make a node of an earlier release a problem", () => {
-    const nodes = Object.entries({ old: [], new: ["ingress-settings"] }).map(
-      ([hostname, namespaces]) => ({
-        spec: {},
-        status: { state: "ready" },
-        description: { hostname, namespaces },
-      }),
-    );
-    const find = (labels: object) => {
-      // The cast: only these parts of the view are read.
-      const view = { cluster: { labels }, nodes: { list: () => nodes } } as unknown as ClusterView;
-      return findIngressProblems(view).map(({ kind, object }) => `${kind}: ${object}`);
-    };
-    expect(find({ [PROXIES]: "10.0.0.1" })).to.deep.equal(["setting-ignored: node old"]);
-    expect(find({})).to.deep.equal([]);
-  });
-
-  it("need managers that all know them", () => {
-    expect(update("health-path", "/up", {}, 10)).to.include("a manager runs an earlier release");
-  });
 });
