@@ -57,7 +57,7 @@ import {
   readLastUpgrade,
   updateUnitsAfterTrial,
 } from "./upgrade/begin-upgrade.ts";
-import { checkRemovedSwitches, maybeRefuseUpgrade } from "./upgrade/refusal.ts";
+import { findStartRefusal, maybeRefuseUpgrade } from "./upgrade/refusal.ts";
 
 /** Answers a `leave` request. It is called once the next server listens. */
 type PendingResponse = (() => void) | undefined;
@@ -101,7 +101,7 @@ async function main(): Promise<void> {
   exits = watch;
   maintainInstallation(apiSocket, startLog);
   removeReadyFile();
-  const refusal = checkRemovedSwitches(startLog);
+  const refusal = findStartRefusal(startLog);
   if (refusal !== undefined) throw new WorkerStartError(`Cannot start worker: ${refusal}`);
   process.on("exit", removeReadyFile);
   listenToLauncher();

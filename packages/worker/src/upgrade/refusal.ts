@@ -15,6 +15,7 @@ import {
   listRemovedSwitches,
   stopsNodeStart,
 } from "@skein/common/model/removed-switches";
+import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-floor";
 import { fetchHttpText } from "@skein/common/system/http/client";
 import type { Installation } from "@skein/common/system/install/installation";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
@@ -36,11 +37,20 @@ export async function maybeRefuseUpgrade(): Promise<void> {
 }
 
 async function findUpgradeRefusal(installation: Installation): Promise<string | undefined> {
+  const skipped = explainSkippedRelease(installation);
+  if (skipped !== undefined) return skipped;
   const settings = installation.settings();
   if (settings === undefined) return undefined;
   const clusterLabels = await fetchClusterLabels(settings.socket);
   const [used] = listRemovedSwitches({ ...settings, env: process.env, clusterLabels });
   return used && explainRemovedSwitch(used, explainOptionRemoval(installation));
+}
+
+/** `current` changes only after a trial, or when a stopped node is installed again. */
+function explainSkippedRelease(installation: Installation): string | undefined {
+  const installed = installation.linked("current") ?? "";
+  if (!isBelowFloor(installed)) return undefined;
+  return `${installed} cannot upgrade to this version node by node. ${OLD_CLUSTER_STEPS}`;
 }
 
 /** Only a manager answers, so the upgrade stops at the first of those. */
@@ -54,9 +64,11 @@ async function fetchClusterLabels(socketPath: string): Promise<Labels> {
 }
 
 /** Returns why this worker must not start. Logs the removed switches that it ignores. */
-export function checkRemovedSwitches(log: Log): string | undefined {
+export function findStartRefusal(log: Log): string | undefined {
   const installation = findOwnInstallation();
   const isOnTrial = installation !== undefined && readLastUpgrade(installation)?.state === "trying";
+  const skipped = isOnTrial ? explainSkippedRelease(installation) : undefined;
+  if (skipped !== undefined) return skipped;
   const isRoot = process.getuid?.() === 0;
   for (const used of listRemovedSwitches({ options: process.argv, env: process.env })) {
     const reason = explainRemovedSwitch(used, explainOptionRemoval(installation));
