@@ -115,7 +115,7 @@ describe("ingress with HTTP/2", function () {
 
   const readTraffic = async () => parseTrafficMetrics(await node(0).scrape()).tasks[0];
 
-  it("sheds overdue requests, but none of another service on the port", async () => {
+  it("sheds overdue requests, and serves the rest and another service on the port", async () => {
     await publish([httpTask((_request, response) => response.end("ok"))]);
     const routes = ["/", "/shop"].map((path, at) => ({
       ...routeTo(port, tasks),
@@ -137,13 +137,19 @@ describe("ingress with HTTP/2", function () {
     const others = sessions.map((session) => collect(session.request({ ":path": "/shop" })));
     await Promise.all(sessions.map((session) => new Promise((done) => session.ping(done))));
     node(0).skip(HTTP_QUEUE_WAIT_MS_MAX);
-    // The jump of the clock also times out the requests that are connecting to the task.
-    const isShed = ({ headers }: Outcome) => headers["skein-error"]?.includes("is overloaded");
-    const shed = (await Promise.all(flood)).filter(isShed);
-    expect((await Promise.all(others)).filter(isShed)).to.have.length(0);
+    const outcomes = await Promise.all(flood);
+    const otherTexts = (await Promise.all(others)).map(({ text }) => text);
     for (const session of sessions) session.close();
 
-    expect(shed[0]?.headers).to.include({ ":status": 503, "retry-after": "1" });
+    expect(otherTexts).to.deep.equal(sessions.map(() => "ok"));
+    const shed = outcomes.filter(({ text }) => text !== "ok");
+    // The first turn starts 64 requests at once. Some of those that waited are served too.
+    expect(outcomes.length - shed.length, "served").to.be.above(64);
+    expect(shed).not.to.have.length(0);
+    for (const { headers } of shed) {
+      expect(headers).to.include({ ":status": 503, "retry-after": "1" });
+      expect(headers["skein-error"]).to.include("this node is overloaded");
+    }
     expect(await node(0).scrape()).to.match(new RegExp(`shed_requests_total\\S* ${shed.length}\n`));
     expect((await send({ ":path": "/" })).text).to.equal("ok");
   });
