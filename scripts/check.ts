@@ -1,51 +1,111 @@
 /**
  * `npm run check` runs what a commit has to pass, in about a minute: format, lint, types, style,
- * and the tests of every changed package. `npm run check -- main` covers all changes since `main`,
- * for a whole branch. It changes no file.
+ * the tests of the manual, and the quick tests that import a changed file. `npm run check -- main`
+ * covers all changes since `main`, for a whole branch. It changes no source.
  */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
+import { type AffectedTest, listAffectedTests, MANUAL_TESTS } from "./check/choose-tests.ts";
+import { runTestPlan } from "./check/test-process.ts";
 import { SUITES } from "./suites.ts";
+import { findFiles } from "./test/find-files.ts";
+import { listSuiteFiles } from "./test/select.ts";
+import { checkProject } from "./tidy/check-project.ts";
+import { printFinding } from "./tidy/finding.ts";
 
-const REMEDIES: Readonly<Record<string, string>> = { format: "npm run format" };
-const MOCHA = ["node_modules/mocha/bin/mocha.js", "--reporter", "dot"];
+/** A widely imported file selects minutes of tests. After this CPU time, no further file starts. */
+const TEST_CPU_SECONDS_MAX = 30;
+const LEFT_OUT_FILE = "dist/check-left-out.txt";
 
 const since = process.argv[2] ?? "HEAD";
+const changed = listChangedFiles();
 const failed: string[] = [];
-for (const { name, command } of SUITES) if (command !== undefined) step(name, command);
-for (const directory of changedPackages()) {
-  const tests = git("ls-files", "-co", "--exclude-standard", `:(glob)${directory}/**/*.test.ts`);
-  if (tests.length === 0) continue;
-  step(`tests of ${directory}`, [process.execPath, ...MOCHA, ...tests]);
-}
+
+// The compiler takes one core, and tidy and the tests take another.
+const types = runCommand("types", ["npm", "run", "-s", "typecheck"]);
+await runCommand("format", listFormatCommand(), "npm run format");
+await runCommand("lint", ["npx", "oxlint", "--quiet", "."]);
+const { findings, graph } = checkProject();
+report("tidy", findings.length === 0, findings.map(printFinding).join("\n"));
+const notes = await runTests(listAffectedTests(graph, changed));
+await types;
+
+for (const note of notes) console.log(`\n${note}`);
 if (failed.length > 0) console.log(`\nfailed: ${failed.join(", ")}`);
 process.exitCode = failed.length === 0 ? 0 : 1;
 
-function step(name: string, [program = "", ...args]: readonly string[]): void {
-  const startedAt = Date.now();
-  const { status, stdout, stderr } = spawnSync(program, args, { encoding: "utf8" });
-  const seconds = ((Date.now() - startedAt) / 1000).toFixed(0);
-  console.log(`${status === 0 ? "ok    " : "FAILED"} ${name} (${seconds} s)`);
-  if (status === 0) return;
-  failed.push(name);
-  process.stdout.write(`${stdout}${stderr}`);
-  const remedy = REMEDIES[name];
-  if (remedy !== undefined) console.log(`try: ${remedy}`);
+function listFormatCommand(): readonly string[] {
+  const existing = new Set(findFiles("**"));
+  const files = changed.filter((file) => existing.has(file));
+  const paths = files.length === 0 || files.includes("biome.json") ? ["."] : files;
+  return ["npx", "biome", "check", "--no-errors-on-unmatched", ...paths];
 }
 
-/** Packages with changed or new files. Their dependents are left to `npm test`. */
-function changedPackages(): readonly string[] {
-  const files = [
-    ...git("diff", "--name-only", since),
-    ...git("ls-files", "-o", "--exclude-standard"),
-  ];
-  const directories = files.flatMap(
-    (file) => file.match(/^(packages\/[^/]+|scripts)\//)?.[1] ?? [],
+/** Returns notes about the tests that did not run. */
+async function runTests(affected: readonly AffectedTest[]): Promise<readonly string[]> {
+  const quick = new Set(SUITES.filter(({ tier }) => tier === "quick").flatMap(listSuiteFiles));
+  const chosen = affected.filter(({ file }) => quick.has(file) && !MANUAL_TESTS.includes(file));
+  const required = [...MANUAL_TESTS, ...listFiles(chosen.filter(({ distance }) => distance === 0))];
+  const optional = listFiles(chosen.filter(({ distance }) => distance > 0));
+  const outcome = await runTestPlan({ required, optional, cpuSecondsMax: TEST_CPU_SECONDS_MAX });
+
+  const { leftOut, output } = outcome;
+  const count = required.length + optional.length - leftOut.length;
+  const remedy = `try: npx mocha ${outcome.failed.join(" ")}`;
+  report(`tests (${count} files)`, outcome.failed.length === 0, `${output}${remedy}`);
+
+  const notes = leftOut.length === 0 ? [] : [saveLeftOut(leftOut)];
+  const slow = listFiles(affected.filter((test) => test.distance === 0 && !quick.has(test.file)));
+  if (slow.length > 0) notes.push(`Changed, but not quick. Run: npm test -- ${slow.join(" ")}`);
+  return notes;
+}
+
+function listFiles(tests: readonly AffectedTest[]): readonly string[] {
+  return tests.map(({ file }) => file);
+}
+
+function saveLeftOut(files: readonly string[]): string {
+  mkdirSync(dirname(LEFT_OUT_FILE), { recursive: true });
+  writeFileSync(LEFT_OUT_FILE, `${files.join("\n")}\n`);
+  return (
+    `Left out for time: the ${files.length} test files that are farthest from the change.\n` +
+    `Run: npm test -- $(cat ${LEFT_OUT_FILE})`
   );
-  return [...new Set(directories)].sort();
+}
+
+async function runCommand(
+  name: string,
+  [program = "", ...args]: readonly string[],
+  remedy?: string,
+): Promise<void> {
+  const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
+  const [[status], stdout, stderr] = await Promise.all([
+    once(child, "close"),
+    text(child.stdout),
+    text(child.stderr),
+  ]);
+  report(name, status === 0, `${stdout}${stderr}${remedy === undefined ? "" : `try: ${remedy}`}`);
+}
+
+function report(name: string, hasPassed: boolean, output: string): void {
+  console.log(`${hasPassed ? "ok    " : "FAILED"} ${name}`);
+  if (hasPassed) return;
+  failed.push(name);
+  console.log(output);
+}
+
+function listChangedFiles(): readonly string[] {
+  return [
+    ...git("diff", "-z", "--name-only", "--no-renames", since),
+    ...git("ls-files", "-oz", "--exclude-standard"),
+  ];
 }
 
 function git(...args: readonly string[]): readonly string[] {
   const { status, stdout, stderr } = spawnSync("git", args, { encoding: "utf8" });
   if (status !== 0) throw new Error(`Cannot find the changes since ${since}: ${stderr.trim()}`);
-  return stdout.split("\n").filter((line) => line !== "");
+  return stdout.split("\0").filter((path) => path !== "");
 }
