@@ -21,7 +21,11 @@ const PASSED: JobOutcome = {
 };
 
 /** Returns the lines about skips and failures, and the last line. */
-function report(changes: Partial<JobOutcome>, isStrict: boolean, failsOnRetry = false): readonly string[] {
+function report(
+  changes: Partial<JobOutcome>,
+  isStrict: boolean,
+  failsOnRetry = false,
+): readonly string[] {
   const lines: string[] = [];
   const { log } = console;
   console.log = (line: string) => lines.push(line);
