@@ -34,7 +34,6 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "mounts/mount-functions",
     "mounts/mount-plan",
     "mounts/subpath-script",
-    "mounts/unsafe-mounts",
     "process/find-program",
     "shell-quote",
     "volumes/disk",

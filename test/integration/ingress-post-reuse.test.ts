@@ -315,11 +315,4 @@ describe("POSTs to a task on another node", function () {
     });
     expect(status).to.equal(502);
   });
-
-  test("opens a stream for each request if the other node is older", async () => {
-    // An older node does not announce its level, and would close the link at a `reuse` frame.
-    pair.entry.dropsReceived = ({ stream, frame }) => stream === 0 && frame.kind === "window";
-    await pair.load();
-    expect(pair.reuseFrames).to.equal(0);
-  });
 });

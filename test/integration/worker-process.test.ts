@@ -373,7 +373,7 @@ describe("a worker process", function () {
     const udpPorts = [{ publishedPort: 5353, targetPort: 5300 }];
     const route = { serviceId: serviceId("s"), name, ports: [], udpPorts, backends: [backend] };
     const set = { kind: "routes", complete: true, base: 0, version: 1, remove: [] } as const;
-    bench.send({ ...set, put: [route] });
+    bench.send({ ...set, index: 1, put: [route] });
     for (const [host, number] of [
       [`${CORNER}.2`, 5353],
       ["127.0.0.1", 5353],
@@ -404,7 +404,15 @@ describe("a worker process", function () {
     const { taskId, serviceName: name } = task;
     const backends = [{ taskId, nodeId: bench.node, dataAddress: `${CORNER}.2:4789`, address }];
     const route = { serviceId: serviceId(task.serviceId), name, ports: [published], backends };
-    bench.send({ kind: "routes", complete: true, base: 0, version: 1, remove: [], put: [route] });
+    bench.send({
+      kind: "routes",
+      complete: true,
+      base: 0,
+      version: 1,
+      index: 1,
+      remove: [],
+      put: [route],
+    });
     const visit = () => fetch(`http://${CORNER}.2:5380/`).catch(() => undefined);
     await until(DEADLINE_MS, "a response", async () => (await visit())?.ok);
 

@@ -8,9 +8,7 @@ import { deriveIpv6Address } from "@skein/common/ipv6";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
-import { toTaskAlias } from "../../packages/worker/src/dataplane/task-alias.ts";
 import {
-  nftTableName,
   taskInterfaceName,
   taskNamespaceName,
 } from "../../packages/worker/src/planes/kernel/names.ts";
@@ -281,22 +279,6 @@ describe("kernel plane, five machines", function () {
     await sendRoutes(host);
     expect(await talk()).to.equal(first);
     expect(await get("db.1", inner(task("api")))).to.match(/^api\.1 /);
-  });
-
-  it("adds the proxy address to an earlier release's rules before it has routes", async () => {
-    const { host, address } = task("api");
-    await host.kill();
-    host.start();
-    for (const chain of ["proxy_to", "proxy_from"]) {
-      const argv = ["nft", `delete chain ip ${nftTableName(host.node.id)} ${chain}`];
-      await host.send({ kind: "run", argv });
-    }
-    await open(host, [task("api")]);
-    const url = `http://${toTaskAlias(address)}:${PORT}/`;
-    const script = `http.get("${url}", { agent: false }, (reply) => reply.pipe(process.stdout))`;
-    const reply = await host.send({ kind: "run", argv: [process.execPath, "-e", script] });
-    expect(reply).to.equal("api.1 10.65.0.1");
-    await sendRoutes(host);
   });
 
   it("stops sending to a draining task, but keeps its open connections", async () => {

@@ -57,15 +57,14 @@ class World {
     return this.bench.store.view.nodes.get(NODE)?.attachments ?? [];
   }
 
-  connect(isSupported = true): void {
+  connect(): void {
     this.disconnect();
     const number = this.#sessions;
     this.bench.run(joinNode("n1", `s${number}`));
     this.client.sessionBegan({
       id: sessionId(`s${number}`),
-      held: isSupported ? this.stored().length : undefined,
+      held: this.stored().length,
       send: (call) => {
-        expect(isSupported, "a call to an old leader").to.equal(true);
         this.#server.request(NODE, call, (response) => {
           this.clock.after(1, () => number === this.#sessions && this.client.received(response));
         });
@@ -124,11 +123,9 @@ describe("attachments of standalone containers", () => {
     expect(world.proposals).to.equal(0);
   });
 
-  it("fails within three seconds without a leader, or with an older one", () => {
+  it("fails within three seconds without a leader", () => {
     const world = new World();
     expect(world.find("shared")).to.include("no connection to a leader");
-    world.connect(false);
-    expect(world.find("shared")).to.include("upgrade all managers");
   });
 
   it("outlasts a change of leader, and merges calls that wait", () => {

@@ -150,12 +150,28 @@ describe("route patches", () => {
     const restore = (base: number, backends: readonly unknown[]) => {
       const history = new RouteHistory();
       const put = [route("s", { backends: tasks(2) })];
-      history.record({ ...update, kind: "routes", complete: true, base: 0, version: 1, put });
-      const patch = { ...update, kind: "routes-patch", base, put: [{ ...put[0], backends }] };
+      history.record({
+        ...update,
+        kind: "routes",
+        complete: true,
+        base: 0,
+        version: 1,
+        index: 1,
+        put,
+      });
+      const patch = {
+        ...update,
+        kind: "routes-patch",
+        base,
+        index: 2,
+        put: [{ ...put[0], backends }],
+      };
       return decodeLeaderMessage(encode(patch), undefined, history);
     };
     const put = [route("s", { backends: [task(1), task(0)] })];
-    expect(restore(1, [1, 0])).to.deep.equal(ok({ ...update, kind: "routes", base: 1, put }));
+    expect(restore(1, [1, 0])).to.deep.equal(
+      ok({ ...update, kind: "routes", base: 1, index: 2, put }),
+    );
     expect(JSON.stringify(restore(0, [0]))).to.include("no routes of version 0");
     for (const wrong of [[2], [0, 0], [-1], [0.5], ["0"]]) {
       expect(restore(1, wrong).ok, `${wrong}`).to.equal(false);

@@ -231,7 +231,7 @@ describe("signed tables in gossip", () => {
     expect(member.hear(source.since(0)).names()).to.equal("ac");
   });
 
-  it("need no signature under a leader of an earlier release (U3)", () => {
+  it("need no signature while the node's own table has none (U3)", () => {
     const member = new Member(members(3, "ab")).hear(new Member(members(5, "ac")).since(0));
     expect(member.names()).to.equal("ac");
   });

@@ -96,8 +96,6 @@ export class TestNode {
   hasEnded = false;
   /** Sees each frame before it is sent on a link that this node has dialled. */
   onSend: ((frame: StreamFrame) => void) | undefined;
-  /** Drops the messages with such a frame that arrive on those links. */
-  dropsReceived: ((frame: StreamFrameWithId) => boolean) | undefined;
   #waiting: (() => void)[] = [];
   #skippedMs = 0;
 
@@ -228,10 +226,7 @@ export class TestNode {
           };
           receiver.opened(link);
         },
-        message: (bytes) => {
-          if (!(this.dropsReceived && decode(bytes).some(this.dropsReceived)))
-            receiver.message(bytes);
-        },
+        message: (bytes) => receiver.message(bytes),
         closed: (end) => receiver.closed(end),
         drained: () => receiver.drained?.(),
       });

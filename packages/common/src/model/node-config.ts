@@ -39,8 +39,6 @@ export const nodeConfigSchema = v.object({
   listenAddress: v.exactOptional(shortText),
   /** The interface that has `address`, and its other addresses. Absent before 0.14.6. */
   device: v.exactOptional(v.object({ name: shortText, others: strings })),
-  /** An earlier release may have moved the node away from this address by mistake. */
-  formerAddress: v.exactOptional(shortText),
   /** The cluster's setting as last received. It applies until the node reaches a manager. */
   publishAddresses: v.exactOptional(strings),
   managerPort: count,

@@ -211,7 +211,7 @@ export class MovableLink implements Link {
     if (this.#output === this.#relayed) {
       // M2. If the caller has switched, it sees this end too, and closes the relayed link.
       this.#abandon();
-      // A refusal comes from an older release, or from another machine at that address.
+      // A refusal comes from another machine at that address.
       if (end.kind !== "forbidden") this.#scheduleAttempt();
     }
     this.#advance();

@@ -1,7 +1,5 @@
 /**
  * Messages about standalone containers on overlay networks. They use the link of a node's session.
- * A node sends them only to a leader whose `welcome` has `attachments`, and gets only responses, so
- * no earlier release receives one.
  */
 import * as v from "valibot";
 import type { NetworkId, SessionId, TaskId } from "../ids.ts";

@@ -51,14 +51,14 @@ export const assignmentSchema = v.object({
   spec: taskSpecSchema,
   ports: v.array(portSpecSchema),
   /**
-   * Host-mode ports with a loopback address. `ports` has them in ingress mode, because a worker of
-   * an earlier release would drop the address and serve them on its public addresses.
+   * Host-mode ports with a loopback address. `ports` has them in ingress mode, which is the form
+   * that workers of 0.16.0 read, and that task databases hold.
    */
   loopbackHostPorts: v.exactOptional(v.array(portSpecSchema)),
   desired: desiredStateSchema,
   /** The store's index when the leader sent this. An older replica may not know the task yet. */
   index: v.exactOptional(count),
-  /** See `Task.taskIndex`. Sent with a writable volume or bind mount, but not up to 0.15.0. */
+  /** See `Task.taskIndex`. Sent with a writable volume or bind mount. Old records lack it. */
   taskIndex: v.exactOptional(count),
   /** The agent reports a running task that fails its health check, and the leader may stop it. */
   reportsUnhealthy: v.exactOptional(v.literal(true)),
@@ -71,8 +71,8 @@ export const assignmentSchema = v.object({
   /** `skein.backup.uncovered`, sent with the order to stop. Those paths get no retired copy. */
   uncovered: v.exactOptional(v.string()),
   /**
-   * Whether the node may start the task again without a leader: false for a job's task. Leaders
-   * before 0.9.0 do not say, and their tasks wait.
+   * Whether the node may start the task again without a leader: false for a job's task. A record
+   * from before 0.9.0 does not say, and its task waits.
    */
   restartable: v.exactOptional(flag),
   /** Its volumes can be promoted on another node, so after a reboot it waits for a leader. */
@@ -168,7 +168,7 @@ export const fromWorkerSchema = variant("kind", [
     description: nodeDescriptionSchema,
     /** The state of every task the agent knows, so that the leader misses nothing. */
     tasks: v.array(helloTaskReportSchema),
-    /** The machine's boot ID. Absent before 0.9.0, and on a system that has none. */
+    /** The machine's boot ID. Absent on a system that has none. */
     bootId: v.exactOptional(shortText),
   }),
   /** A `quiet` heartbeat needs no response. It is sent only within the leader's `quietMs`. */
@@ -207,7 +207,7 @@ export const caUpdateSchema = v.object({
   signer: text,
   /** Removed nodes, whose certificates must be refused. */
   removed: strings,
-  /** The next notice continues `removed`. A worker of an earlier release keeps only the last. */
+  /** The next notice continues `removed`. */
   more: v.exactOptional(v.literal(true)),
   /** The key that locks the private files of a manager's node; null: they are not locked. */
   unlockKey: v.exactOptional(v.nullable(shortText)),
@@ -228,7 +228,7 @@ const routesSchema = v.object({
   put: v.array(serviceRouteSchema),
   remove: strings,
   /** The data is at least as new as this store index. Nodes gossip it under this version. */
-  index: v.exactOptional(count),
+  index: count,
   /** The next message of this kind continues this one. They apply together after the last. */
   more: v.exactOptional(v.literal(true)),
   signed: v.exactOptional(tableSignatureSchema),
@@ -267,11 +267,10 @@ export const toWorkerSchema = variant("kind", [
     managers: strings,
     /** The store's index. A worker refuses a leader without it, which is below the floor. */
     index: v.exactOptional(count),
-    /** How many attachments the store has for the node. Absent if the leader supports none. */
+    /** How many attachments the store has for the node. */
     attachments: v.exactOptional(count),
-    /** The leader serves the calls of volume-messages.ts. */
+    /** Only workers of 0.16.0 read these two. Without them, they make no calls about volumes. */
     volumes: v.exactOptional(v.literal(true)),
-    /** The leader serves `watch-volume-jobs`. */
     volumeJobs: v.exactOptional(v.literal(true)),
   }),
   v.object({
@@ -315,7 +314,7 @@ export const toWorkerSchema = variant("kind", [
   /**
    * The reply to a heartbeat. Its absence lets a worker detect a frozen leader. It also precedes a
    * late `welcome`. `lagMs` is how late the leader's event loop has been recently. The other fields
-   * are sent only in a large cluster, and those after `reconnectSpreadMs` only since 0.9.0.
+   * are sent only in a large cluster.
    */
   v.object({
     kind: v.literal("heartbeat"),

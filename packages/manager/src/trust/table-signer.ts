@@ -64,7 +64,7 @@ export class TableSigner {
     }
     for (const key of message.remove) hashes.delete(key);
     const { index, more } = message;
-    if (more || index === undefined) return message;
+    if (more) return message;
     const signature = signTable({ owner, index, hashes: hashes.values() }, this.#key);
     return { ...message, signed: { certificate: this.#certificate, signature } };
   }

@@ -134,7 +134,15 @@ describe("the agent's session", () => {
   it("reconnects when assignments or routes leave a gap", () => {
     for (const message of [
       put(7, assignment("t1")),
-      { kind: "routes", complete: false, base: 3, version: 4, put: [], remove: [] } as const,
+      {
+        kind: "routes",
+        complete: false,
+        base: 3,
+        version: 4,
+        index: 4,
+        put: [],
+        remove: [],
+      } as const,
     ]) {
       const talk = new Talk().live();
       talk.now += 2000;
@@ -149,12 +157,12 @@ describe("the agent's session", () => {
   it("hands the data plane the whole serving table at each change, and keeps it when alone", () => {
     const talk = new Talk().live();
     const route = (name: string) => ({ serviceId: serviceId(name), name, ports: [], backends: [] });
-    const routes = { kind: "routes", base: 0, remove: [] } as const;
+    const routes = { kind: "routes", base: 0, index: 1, remove: [] } as const;
     expect(
       talk.receive(1, { ...routes, complete: true, version: 1, put: [route("b"), route("a")] }),
-    ).to.deep.equal(["data-plane routes a,b"]);
+    ).to.deep.equal(["learnt routes 0>1", "data-plane routes a,b"]);
     const next = { ...routes, complete: false, base: 1, version: 2, put: [], remove: ["a"] };
-    expect(talk.receive(1, next)).to.deep.equal(["data-plane routes b"]);
+    expect(talk.receive(1, next)).to.deep.equal(["learnt routes 1>2", "data-plane routes b"]);
     talk.now += 2000;
     expect(talk.close(1)).to.deep.equal(["dial #2 m3"]);
   });

@@ -354,7 +354,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
 
   private routed(message: Received<"routes">, ctx: TaskContext): void {
     if (!this.streams.routes.follows(message)) return this.gap("routes", ctx);
-    if (message.index !== undefined) ctx.emit({ kind: "learnt", message });
+    ctx.emit({ kind: "learnt", message });
     if (message.complete) this.routes = new Map();
     for (const route of message.put) this.routes.set(route.serviceId, route);
     for (const serviceId of message.remove) this.routes.delete(serviceId);

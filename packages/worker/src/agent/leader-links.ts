@@ -30,8 +30,8 @@ import type { VolumeReporter } from "./volumes/reporter.ts";
 /** A session with the leader, for the calls about standalone containers on overlay networks. */
 export interface AttachmentSession {
   readonly id: SessionId;
-  /** How many attachments the store has for this node. Undefined if the leader supports none. */
-  readonly held: number | undefined;
+  /** How many attachments the store has for this node. */
+  readonly held: number;
   send(call: AttachmentCall): void;
 }
 
@@ -160,14 +160,14 @@ export class LeaderLinks {
     return entry;
   }
 
-  #welcomed(entry: Entry, { session, attachments: held, volumes, volumeJobs }: Welcome): void {
+  #welcomed(entry: Entry, { session, attachments: held = 0 }: Welcome): void {
     if (entry.isWelcomed) return;
     entry.isWelcomed = true;
     const send = (call: AttachmentCall | VolumeCall | JobMessage): void =>
       void entry.link?.send(encode(call));
     this.#deps.attachments?.sessionBegan({ id: session, held, send });
-    if (volumes) this.#volumes?.sessionBegan({ id: session, send });
-    if (volumeJobs) this.#jobs?.sessionBegan(send);
+    this.#volumes?.sessionBegan({ id: session, send });
+    this.#jobs?.sessionBegan(send);
   }
 
   #received(number: number, bytes: Uint8Array): void {

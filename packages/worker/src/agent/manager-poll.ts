@@ -28,10 +28,7 @@ const REMOVED: ManagerResponse = {
   messages: [],
 };
 
-/**
- * Calls `done` once, with the newest replica last. A manager of an earlier release rejects the
- * path, and so gives no response.
- */
+/** Calls `done` once, with the newest replica last. */
 export function pollManagers(
   { network, clock }: { readonly network: Network; readonly clock: Clock },
   { addresses, request, timeoutMs }: ManagerPoll,

@@ -106,7 +106,7 @@ export class AgentSession {
   private address: string | undefined;
   /** The longest random delay of a dial. Set only in a large cluster. */
   private spreadMs: number | undefined;
-  /** The same just after a session has ended. Leaders before 0.9.0 send none. */
+  /** The same just after a session has ended. */
   private firstSpreadMs: number | undefined;
   /** When the last session ended. Set only in a large cluster. */
   private lostAt: Instant | undefined;

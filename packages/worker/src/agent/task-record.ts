@@ -14,7 +14,7 @@ const restartCauseSchema = v.picklist(["exit", "reboot", "shutdown"]);
 /** The task ended by itself, was lost with its machine, or was stopped as the machine shut down. */
 export type RestartCause = Decoded<typeof restartCauseSchema>;
 
-/** What a restart without a leader needs (local-restarts.ts). Releases up to 0.2.0 ignore it. */
+/** What a restart without a leader needs (local-restarts.ts). */
 const restartRecordSchema = v.object({
   /** Why the current run ended. Absent if it has not, or if it was meant to. */
   cause: v.exactOptional(restartCauseSchema),

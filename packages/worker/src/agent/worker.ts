@@ -77,7 +77,7 @@ export interface WorkerDeps
   readonly taskDefaults: TaskDefaults;
   /** The maximum number of tasks that start at the same time: one per available CPU. */
   readonly startsMax: number;
-  /** False: only a leader starts tasks, as up to 0.2.0. */
+  /** False: only a leader starts tasks. */
   readonly restartsLocally?: boolean;
   /** Is asked before each start without a leader. The default asks the peers. */
   readonly restartGate?: RestartGate;

@@ -186,7 +186,7 @@ export function createBugReporter(report: (error: unknown) => void): RouterOptio
   };
 }
 
-/** Fetches an image or bundle before an update stops a task. An older manager names no holder. */
+/** Fetches an image or bundle before an update stops a task. */
 async function unpackImage(
   { images, fetcher }: ContainerDeps,
   { subject, query }: RouteRequest,

@@ -108,7 +108,7 @@ export class VolumeChangeTracker {
 
     const ctimeNs = readStartTime(this.#deps.engine.directory(task.taskId));
     if (ctimeNs !== undefined) {
-      // An older leader does not send the version, which cannot be newer than its store.
+      // A task from before 0.16.0 has no version on record. It cannot be newer than the store.
       const { serviceId, taskIndex = assignment.index ?? Infinity } = assignment;
       for (const mount of mounts) this.#record({ serviceId, taskIndex, mount, ctimeNs });
       this.#recorded.add(task);

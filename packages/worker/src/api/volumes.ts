@@ -249,8 +249,7 @@ export function listVolumeHolders(deps: ContainerDeps, name: string): readonly L
  * receives one, DELETE removes it. `check=true` only validates. None of them touches a volume that
  * is in use, except a GET with `live=true`. A POST replaces a volume only with `replace=true`.
  *
- * In a GET, `NAME@ID` is the directory with that identity, or the standby with that ID. A node
- * before 0.14.6 refuses such a name. It would ignore a new parameter, and send the live volume.
+ * In a GET, `NAME@ID` is the directory with that identity, or the standby with that ID.
  */
 export async function transferVolume(deps: ContainerDeps, request: RouteRequest): Promise<Reply> {
   const { incoming, response, query } = request;

@@ -36,7 +36,6 @@ export function parseBuildRequest(request: IncomingMessage): BuildRequest {
   // A BuildKit request is built like any other, unless its context has to be fetched by gRPC.
   if (/^(client-session$|upload-request)/.test(text("remote")))
     throw new BuildError("BuildKit is not supported\nSet DOCKER_BUILDKIT=0.");
-  // The id is in `remote`, so that an older node refuses a context that lacks files.
   const contextId = /^context-\w+$/.exec(text("remote"))?.[0];
   if (isSet("remote") && !contextId)
     throw new BuildError("a remote context is not supported\nBuild from a local directory.");

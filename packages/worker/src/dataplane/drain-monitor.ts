@@ -4,7 +4,7 @@
  * that carry such streams (docs/internals/data-plane.md).
  *
  * Invariants:
- * N1. A link counts only from its first answer, so a silent or older node causes no wait.
+ * N1. A link counts only from its first answer, so a silent node causes no wait.
  * N2. An answer counts only while its link has a stream to the task, so a dead node's expires.
  * N3. No request counts unless another task of the service serves.
  * N4. A task's first result is always reported, because the agent may hold an earlier process's.

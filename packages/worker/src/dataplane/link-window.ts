@@ -3,7 +3,7 @@
  * backlog of a slow reader, and this window that of a slow network. The peer acknowledges bytes
  * when they arrive, not when they are read, so a slow reader never blocks other streams.
  *
- * The window follows the link's speed (send-window.ts). It is fixed if the peer knows no marks.
+ * The window follows the link's speed (send-window.ts). It is fixed until the first echo.
  */
 import { STREAM_WINDOW_BYTES } from "../limits.ts";
 import { type MarkKind, SendWindow } from "./send-window.ts";
@@ -51,7 +51,7 @@ export class LinkWindow {
     return total;
   }
 
-  /** Call after each `sent` and `echoed`, if the peer knows marks. */
+  /** Call after each `sent` and `echoed`. */
   nextMark(now: number): MarkKind | undefined {
     return this.#measured.nextMark(now);
   }

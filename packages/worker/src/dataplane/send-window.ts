@@ -5,7 +5,7 @@
  *
  * Invariants:
  *   S1. A closed window awaits an echo, provided that `nextMark` follows each frame and echo.
- *   S2. A peer that never echoes, such as one of an earlier release, gets one mark and no limit.
+ *   S2. Until its first echo, a peer gets one mark and no limit.
  *   S3. The base round trip rises only when both directions are empty. If it included a queue, the
  *       two windows would drive each other up.
  *   S4. One stream on a long path is not held back until the link proves slow. A rate measured

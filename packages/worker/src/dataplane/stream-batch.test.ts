@@ -33,7 +33,6 @@ describe("batches of stream frames", () => {
     fc.assert(
       fc.property(fc.array(entries, { minLength: 20 }), (sent) => {
         const writer = new StreamMessageWriter();
-        writer.usesBatches = true;
         for (const { stream, frame } of sent) writer.add(stream, frame);
         const received = writer
           .take()
@@ -52,7 +51,6 @@ describe("batches of stream frames", () => {
       return process.memoryUsage().heapUsed;
     };
     const writer = new StreamMessageWriter();
-    writer.usesBatches = true;
     for (const [stream, size] of [20, 4000, 4000, 4000, 4000].entries()) {
       writer.add(stream, { kind: "data", payload: "x".repeat(size) });
     }

@@ -23,14 +23,12 @@ const LENGTH_BYTES = 2;
 
 /** Turns frames into messages, and keeps their order. */
 export class StreamMessageWriter {
-  /** Set once the peer has announced that it reads batches. */
-  usesBatches = false;
   #messages: Uint8Array[] = [];
   #batch = EMPTY_BATCH;
 
   add(stream: number, frame: StreamFrame): void {
     const isLarge = frame.kind === "data" && frame.payload.length > BATCHED_PAYLOAD_BYTES_MAX;
-    if (isLarge || !this.usesBatches) {
+    if (isLarge) {
       this.#endBatch();
       this.#messages.push(encodeStreamFrame(stream, frame));
       return;

@@ -5,10 +5,7 @@ import type { Gossip } from "@skein/gossip/gossip";
 
 export const GOSSIP_BOOT_KEY = "boot";
 
-/**
- * The last boot ID that a node gossiped, even if it is dead now. Undefined if none has arrived: a
- * node before 0.9.0 sends none.
- */
+/** The last boot ID that a node gossiped, even if it is dead now. Undefined if none arrived. */
 export function readGossipedBootId(gossip: Gossip, node: NodeId): string | undefined {
   return gossip.inspect().spaces.value(node, GOSSIP_BOOT_KEY);
 }

@@ -1,9 +1,9 @@
 /**
  * The keys that a node gossips about its own tasks and ports. `task/<id>` holds `[state,
  * draining]`, followed by the ports that the task was found listening on. `closed/<id>` lists the
- * target ports that it does not listen on: earlier releases reject a longer `task/<id>`. `port/<n>`
- * and `port/<n>/udp` say that this node serves that published port. On the loopback plane,
- * `framed/<id>` says that the task is in this node's inner network, and that frames reach it.
+ * target ports that it does not listen on. `port/<n>` and `port/<n>/udp` say that this node serves
+ * that published port. On the loopback plane, `framed/<id>` says that the task is in this node's
+ * inner network, and that frames reach it.
  *
  * Invariant W1. An ended task is gossiped as out of rotation while the newest table lists it. Its
  * key is deleted only after that, because other nodes serve a listed task that has no key.
@@ -18,9 +18,9 @@ import type {
   PublishedPortId,
 } from "../dataplane/protocol.ts";
 
-/** Listening ports in `task/<id>`. Earlier releases reject more, so the rest are in `more/<id>`. */
+/** Listening ports in `task/<id>`. Readers reject more, so the rest are in `more/<id>`. */
 const TASK_KEY_PORTS_MAX = 64;
-/** A state is gossiped as its index. Earlier releases read every index but 1 as `out`. */
+/** A state is gossiped as its index. */
 const STATES = ["out", "in", "unhealthy", "busy"] as const;
 
 export interface TaskEndpoint {

@@ -159,14 +159,13 @@ export class GossipHost {
 
   /** Passes a members or routes update from the leader to gossip. */
   applyLeaderTable(message: StoreTableMessage): void {
-    if (message.kind === "routes") this.#leaderIndex = message.index ?? this.#leaderIndex;
+    if (message.kind === "routes") this.#leaderIndex = message.index;
     this.applyManagerTable(message);
   }
 
   /** The same for a table from any manager. Gossip ignores it unless it is newer than its own. */
   applyManagerTable(message: StoreTableMessage): void {
     const { complete, index, remove, signed } = message;
-    if (index === undefined) return; // An old leader that predates gossip.
     const { owner, put } = encodeTableEntries(message);
     this.#guard.setSignature(owner, index, signed);
     // The same table may come again, now with a signature.

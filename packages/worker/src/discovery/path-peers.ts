@@ -31,7 +31,7 @@ export interface PathPeer {
   readonly isLinked: boolean;
   /** False until its first keys have arrived. */
   readonly isKnown: boolean;
-  /** Undefined for a node that is starting, or runs an earlier release. */
+  /** Undefined for a node that is starting. */
   readonly endpoints: PathEndpoints | undefined;
 }
 

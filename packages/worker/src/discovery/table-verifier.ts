@@ -6,8 +6,8 @@
  *   U1. A delta reaches the machine only if the table that it leads to was signed by a manager.
  *   U2. Gossip gets the difference between two tables. The peer's epoch and record numbers are
  *       not signed, and are not used.
- *   U3. U1 is suspended only when this node's own leader sends an unsigned table, as older releases
- *       do. No peer can suspend it.
+ *   U3. U1 is suspended only while this node's own table is unsigned: one that the first release
+ *       left on its disk, or that of a simulated leader. No peer can suspend it.
  */
 
 import type { NodeId } from "@skein/common/ids";

@@ -151,7 +151,7 @@ describe("the gossiped list of a node's tasks", () => {
     );
   });
 
-  it("is unknown for an earlier release, or with anything but addresses", () => {
+  it("is unknown for a node that is starting, or with anything but addresses", () => {
     expect(decodeTaskRuns([["task/db", "[1,0]"]])).to.equal(undefined);
     for (const address of ["", "10.0.0.1 }", "10.0.0.0/8", "10.0.0.1\n", "fd00::0:3", "db"]) {
       const keys = [

@@ -49,7 +49,6 @@ import {
   toVolumeUser,
 } from "./engine-task.ts";
 import { defaultOomScore } from "./limits/priority.ts";
-import { restrictAdoptedMounts } from "./mounts/adopted-mounts.ts";
 import { withFullDiskCause } from "./node-failure.ts";
 import { createTaskDirectory, type PrepareTaskDeps, prepareTask } from "./prepare.ts";
 import { TaskPrepareQueue } from "./prepare-queue.ts";
@@ -460,9 +459,6 @@ export class ProcessEngine implements TaskEngine {
       running.paused = await this.#deps.files.isPaused(taskId, pid);
       this.#pollAdopted();
       if (!running.hasStarted) return { taskId, state: "running", isStarting: true };
-      this.#background("restrict the mounts of", taskId, () =>
-        restrictAdoptedMounts(this.directory(taskId), pid),
-      );
       return {
         taskId,
         state: "running",

@@ -100,7 +100,7 @@ async function checkLink(deps: PathCheckDeps, peer: PathPeer): Promise<MachineFa
       );
 }
 
-/** An earlier release echoes only at its control port. */
+/** A node that is starting has not gossiped its data port yet. */
 function toEchoTarget({ id: expect, address, endpoints }: PathPeer): DialTarget {
   if (endpoints === undefined) return { address, path: "/ping", expect };
   const data = address.replace(/:\d+/, `:${endpoints.dataPort}`);

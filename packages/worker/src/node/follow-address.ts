@@ -140,7 +140,7 @@ export function findDevice({ address, device }: NodeConfig): NodeConfig["device"
   return { name, others: [...others].slice(0, OTHER_ADDRESSES_MAX) };
 }
 
-export function findInterfaceByAddress(address: string): string | undefined {
+function findInterfaceByAddress(address: string): string | undefined {
   const devices = Object.entries(os.networkInterfaces());
   return devices.find(([, all]) => all?.some((info) => info.address === address))?.[0];
 }

@@ -28,7 +28,6 @@ import {
   logAddressWait,
 } from "./follow-address.ts";
 import { writeNodeConfig } from "./membership.ts";
-import { describeMove, findFormerAddress } from "./moved-address.ts";
 
 /** A node waits this long before it starts again on request, so that the response leaves first. */
 const RESTART_DELAY_MS = 500;
@@ -50,7 +49,6 @@ export interface HostWatcherOptions {
 type Followed = Pick<NodeConfig, "name" | "followsHostname" | "managers"> & {
   readonly publishAddresses: PublishAddresses | undefined;
   readonly device?: NodeConfig["device"] | undefined;
-  readonly formerAddress?: string | undefined;
 };
 
 export class HostWatcher {
@@ -100,10 +98,8 @@ export class HostWatcher {
   }
 
   /** Call once the node listens. The next start looks for a new address only on this interface. */
-  async recordInterface(isNew: boolean): Promise<void> {
-    const { config } = this.#options;
-    const formerAddress = isNew ? undefined : await findFormerAddress(config);
-    this.#followed = { ...this.#followed, device: findDevice(config), formerAddress };
+  recordInterface(): void {
+    this.#followed = { ...this.#followed, device: findDevice(this.#options.config) };
     this.#save();
   }
 
@@ -172,12 +168,8 @@ export class HostWatcher {
   }
 
   #followFaults(): void {
-    const { config, findFaults, changed } = this.#options;
-    const { formerAddress } = this.#followed;
-    const faults = [
-      ...findFaults(),
-      ...(formerAddress ? [describeMove(config, formerAddress)] : []),
-    ];
+    const { findFaults, changed } = this.#options;
+    const faults = findFaults();
     if (isDeepStrictEqual(faults, this.#faults)) return;
     this.#faults = faults;
     changed();

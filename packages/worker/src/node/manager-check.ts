@@ -166,7 +166,6 @@ function summarize(host: string, outcomes: readonly Outcome[]): Result<ReachedCa
     : ok({ host, warnings: outcomes.flatMap(({ warning }) => warning ?? []) });
 }
 
-function describeUnchecked(manager: string, { code, message }: CaClientError): string {
-  const reason = code === "unsupported" ? "it runs an earlier release" : message;
-  return `Manager ${manager} did not check that it reaches the node: ${reason}.`;
+function describeUnchecked(manager: string, { message }: CaClientError): string {
+  return `Manager ${manager} did not check that it reaches the node: ${message}.`;
 }

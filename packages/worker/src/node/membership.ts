@@ -13,7 +13,6 @@ import { errorMessage } from "@skein/common/error-message";
 import { describeHiddenRoute } from "@skein/common/hidden-routes";
 import { MANAGER_PORT, withManagerPort } from "@skein/common/host-port";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
-import { formatNetworkModeError } from "@skein/common/model/cluster";
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import type { Availability } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -45,11 +44,7 @@ import { base36 } from "@skein/common/trust/base36";
 import { parseJoinToken } from "@skein/common/trust/join-token";
 import { type BackupSource, RESTORE_FILE } from "@skein/common/wire/backup";
 import type { Worker } from "../agent/worker.ts";
-import {
-  checkNetworkModeSupport,
-  chooseNetworkMode,
-  listUnsupportedNetworkModes,
-} from "../planes/open-plane.ts";
+import { chooseNetworkMode, listUnsupportedNetworkModes } from "../planes/open-plane.ts";
 import {
   detectAdvertiseAddress,
   findLocalAddressFor,
@@ -253,11 +248,6 @@ async function joinAt(
   const certified = await requestJoinCertificate({ ...what, root: root.value });
   if (!certified.ok) return caError(remote, certified.error);
   const { issued } = certified.value;
-  // A manager of an older version does not check whether this machine supports the plane.
-  const unsupported = await checkNetworkModeSupport(issued.plane);
-  if (unsupported !== undefined) {
-    return joinError(formatNetworkModeError(issued.plane, unsupported));
-  }
   const config: NodeConfig = {
     ...baseConfig(options, own),
     ...apiPortField(request),

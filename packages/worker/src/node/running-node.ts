@@ -24,7 +24,7 @@ import type { WorkerApiListener } from "./node-api.ts";
 import type { PathWatcher } from "./path-watcher.ts";
 import { watchRemoval } from "./removed-manager.ts";
 import { removeStandaloneFiles } from "./standalone-engine.ts";
-import { type Content, rememberDisks, type TaskRuntime } from "./task-runtime.ts";
+import { type Content, type TaskRuntime } from "./task-runtime.ts";
 import type { NodeVolumeJobs } from "./volume-jobs.ts";
 import type { PendingSwarmRequest } from "./wait-for-cluster.ts";
 import { waitForVote } from "./wait-for-vote.ts";
@@ -88,9 +88,8 @@ export async function startNode(
   closers.push(expiry.close);
   if (config.role === "worker") await api.serve();
   closers.push(await watchRemoval(node));
-  if (!config.local) await machine.recordInterface(pending?.isNew === true);
+  if (!config.local) machine.recordInterface();
   void node.exits.started().then(() => worker.openSession());
-  void rememberDisks(runtime.base.volumes, [...worker.tasks(), ...node.standalone.tasks()]);
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
   closers.push(startCleanup(context, content, runtime, worker));
   if (pending !== undefined) {

@@ -29,7 +29,7 @@ import type { StandaloneRuntime } from "../standalone/runtime.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
 import { createStandaloneRuntime } from "./open-standalone.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
-import { buildBaseTaskDefaults, type EngineBase, rememberDisks } from "./task-runtime.ts";
+import { buildBaseTaskDefaults, type EngineBase } from "./task-runtime.ts";
 
 export const NOT_IN_SWARM_ERROR: ApiError = {
   status: 503,
@@ -124,7 +124,6 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
   const defaults = buildBaseTaskDefaults(bundleDir, home.defaultDirectory);
   const standalone = createStandaloneRuntime({ stateDir, config, metrics, base, images }, defaults);
   await standalone.open();
-  void rememberDisks(base.volumes, standalone.tasks());
   saveTasksCgroup(standalone.cgroups.cpuDirectory);
   const builder = new ImageBuilder({ images, stateDir, entry, log });
   const sources = [...images.listEvictionSources(() => []), ...builder.listEvictionSources()];

@@ -15,8 +15,6 @@ import { findServiceUidRange } from "@skein/common/system/process/service-uids";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { type Assignment } from "@skein/common/wire/dispatch-messages";
 import { getGatewayAddress } from "../agent/address.ts";
-import { toRunMount } from "../agent/run-mounts.ts";
-import type { AgentTask } from "../agent/task.ts";
 import type { TaskDefaults } from "../agent/task-defaults.ts";
 import { ImageBuilder } from "../builder/builder.ts";
 import { BundleCache } from "../bundles/bundle-cache.ts";
@@ -123,19 +121,6 @@ export function retireVolumes(
 ): Promise<boolean> {
   const ended = { name: taskName(task), uncovered: task.uncovered };
   return anonymousCopies.retire(engine.directory(task.taskId), ended);
-}
-
-/** Tasks that an earlier release has started need their disks at the next boot too. */
-export function rememberDisks(
-  volumes: VolumeStore,
-  tasks: readonly Pick<AgentTask, "assignment" | "status">[],
-): Promise<unknown> {
-  const mounts = tasks
-    .filter((task) => task.status().state === "running")
-    .flatMap((task) => task.assignment()?.spec.process.mounts ?? []);
-  return Promise.allSettled(
-    mounts.map((mount) => volumes.findMissingDisk([toRunMount(mount, {})])),
-  );
 }
 
 export function openContent(

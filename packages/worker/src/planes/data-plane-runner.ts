@@ -318,7 +318,7 @@ class DataPlaneProcess extends DataPlaneRunner {
     const { mtimeMs, size } = statSync(this.#program);
     // These change while a node runs, and are no reason to replace the process.
     const { managers: _managers, followsHostname: _follows, name: _name, ...rest } = config;
-    const { publishAddresses: _addresses, device: _device, formerAddress: _was, ...stable } = rest;
+    const { publishAddresses: _addresses, device: _device, ...stable } = rest;
     const fingerprint = JSON.stringify([process.version, RUNTIME_FILES, mtimeMs, size, stable]);
     const version = createHash("sha256").update(fingerprint).digest("hex");
     this.#argument = { config, identityDirectory, version };

@@ -45,9 +45,6 @@ const NO_LEADER: AttachError = {
   isTemporary: true,
 };
 const NO_RESPONSE: AttachError = { reason: "the leader did not respond", isTemporary: true };
-const OLD_LEADER: AttachError = {
-  reason: "the leader runs an earlier release; upgrade all managers",
-};
 
 export class AttachmentClient implements AttachmentListener {
   readonly #clock: Clock;
@@ -118,7 +115,6 @@ export class AttachmentClient implements AttachmentListener {
 
   sessionBegan(session: AttachmentSession): void {
     this.#session = session;
-    if (session.held === undefined) return this.#answer(() => true, fail(OLD_LEADER));
     const waiters = [...this.#waiters];
     for (const { sequence, reference } of waiters) {
       if (reference !== undefined) session.send({ kind: "find-network", sequence, reference });
@@ -152,7 +148,6 @@ export class AttachmentClient implements AttachmentListener {
 
   #call(reference: string | undefined, done: Waiter["done"]): void {
     const session = this.#session;
-    if (session !== undefined && session.held === undefined) return done(fail(OLD_LEADER));
     this.#sequence += 1;
     const sequence = this.#sequence;
     const deadline = this.#clock.after(ATTACH_RESPONSE_WAIT_MS, () =>
@@ -174,7 +169,7 @@ export class AttachmentClient implements AttachmentListener {
   #report(): void {
     const session = this.#session;
     this.#retry?.cancel();
-    if (session?.held === undefined) return;
+    if (session === undefined) return;
     this.#sequence += 1;
     const attachments = [...this.#wanted.values()];
     session.send({ kind: "attach", sequence: this.#sequence, session: session.id, attachments });

@@ -20,7 +20,7 @@ const responseSchema = v.object({ deletedBytes: amount });
 
 /**
  * Returns the bytes of the images that were deleted. `neededBytes` of them are enough. Never
- * rejects: the other process may be down, or of an earlier release.
+ * rejects: the other process may be down.
  */
 export async function requestEviction(
   socketPath: string,

@@ -11,10 +11,7 @@ const LAYER_SOURCE_TIMEOUT_MS = 5000;
 const layerSourceSchema = v.object({ expect: id<NodeId>(), address: shortText });
 export type LayerPeer = Decoded<typeof layerSourceSchema>;
 
-/**
- * Resolves undefined if the layer should come from the managers, which includes the case that an
- * older manager refuses this request.
- */
+/** Resolves undefined if the layer should come from the managers. */
 export function findLayerPeer(
   { network, managers }: ArchiveFetchDeps,
   digest: string,

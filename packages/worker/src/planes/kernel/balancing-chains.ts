@@ -18,9 +18,6 @@ import { formatNftSet } from "./sets.ts";
 export const HASTY_TIMEOUT =
   "ct timeout hasty {\nprotocol tcp\nl3proto ip\npolicy = { syn_sent : 1 }\n}";
 
-/** Balances the ports of a virtual address that no task is known to listen on. */
-export const ANY_PORT_MAP = "map anyport";
-
 export class NftBalancingChains {
   readonly #chains = new Map<string, string>();
   readonly #virtual: string[] = [];
@@ -54,7 +51,8 @@ export class NftBalancingChains {
       ...formatNftSet("set vips", "type ipv4_addr", this.#vips),
       ...formatNftSet("map virtual", port, this.#virtual),
       ...formatNftSet("set listened", "type ipv4_addr . inet_service", this.#listened),
-      ...formatNftSet(ANY_PORT_MAP, "type ipv4_addr . inet_proto : verdict", this.#anyPort),
+      // Balances the ports of a virtual address that no task is known to listen on.
+      ...formatNftSet("map anyport", "type ipv4_addr . inet_proto : verdict", this.#anyPort),
       ...formatNftSet("map published", port, this.#published),
       ...formatNftSet("map hostports", port, this.#hostPorts),
     ];

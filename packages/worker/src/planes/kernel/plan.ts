@@ -76,7 +76,7 @@ export interface NodeNetworkConfig {
   readonly isInner?: true;
   /**
    * With `isInner`, on the loopback plane: frames reach only tasks that are `framed`. The node's
-   * process relays TCP connections to the others: `host` tasks, and tasks of older releases.
+   * process relays TCP connections to the others: those without a network of their own.
    */
   readonly isRelaying?: true;
 }

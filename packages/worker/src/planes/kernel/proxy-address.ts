@@ -21,8 +21,6 @@ import { toTaskAlias } from "../../dataplane/task-alias.ts";
 import { interfacePrefix } from "./names.ts";
 import type { NodeNetworkConfig } from "./plan.ts";
 
-export const PROXY_CHAIN = "chain proxy_from";
-
 /**
  * In an inner network most aliases are local addresses, and the chain `alias_to` translates those
  * (client-address.ts).
@@ -37,7 +35,7 @@ chain proxy_to {
   type nat hook output priority -102
   oifname ${own} ip daddr ${aliases} dnat to ip daddr & 0.255.255.255 | ${first}.0.0.0
 }
-${PROXY_CHAIN} {
+chain proxy_from {
   type nat hook postrouting priority 98
   oifname ${own} ct status dnat ct original ip daddr ${aliases} snat to ${proxy}
 }`;

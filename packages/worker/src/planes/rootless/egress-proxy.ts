@@ -169,7 +169,7 @@ export class EgressProxy {
       this.#gate.pool.take(service);
       if (this.#options.relay?.(client, to, release) === true) return;
 
-      // The previous data plane admitted this SYN, or the rules are those of an older release.
+      // The previous data plane admitted this SYN.
       this.#dial(to, service, (server) => {
         if (typeof server !== "string")
           return this.#join(service, { client, clientHandle, server });

@@ -7,7 +7,7 @@ import { hashFlow } from "./packet.ts";
 /** Bytes queued in a link that has no window. More frames are dropped, which slows senders. */
 export const FRAMES_QUEUE_BYTES_MAX = 2 * 1024 * 1024;
 
-/** Messages of one byte. A node of an earlier release drops them as foreign frames. */
+/** Messages of one byte. */
 const CODES = { mark: 1, hold: 2, echo: 3 } as const;
 
 type Output = Pick<Link, "send" | "queuedBytes">;

@@ -4,11 +4,10 @@ import type { Link } from "@skein/common/io/network";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import { decodeStreamMessage } from "../../stream-batch.ts";
-import { decodeStreamFrame, encodeStreamFrame } from "../../stream-frame.ts";
+import { encodeStreamFrame, type StreamFrame } from "../../stream-frame.ts";
 import { type MuxEvents, MuxLink } from "./mux-link.ts";
 
 const ignore = (): void => undefined;
-const PING = encodeStreamFrame(0, { kind: "ping" });
 const PONG = encodeStreamFrame(0, { kind: "pong" });
 
 /** `sent` ends the turn, and returns its messages. */
@@ -32,37 +31,44 @@ async function open(events: Partial<MuxEvents> = {}) {
   return { mux, sent, announcement: await sent() };
 }
 
+function listFrames(messages: readonly Uint8Array[]): readonly StreamFrame[] {
+  return messages
+    .map(decodeStreamMessage)
+    .flatMap((decoded) => (decoded.ok ? decoded.value : expect.fail(decoded.error)))
+    .map(({ frame }) => frame);
+}
+
 describe("MuxLink", () => {
-  it("sends single frames until the peer announces that it reads batches", async () => {
-    const { mux, sent, announcement } = await open();
-    const sendTwo = () => {
-      for (const stream of [1, 2]) mux.send(stream, { kind: "data", payload: "hello" });
-      return sent();
-    };
-    const singles = [...announcement, ...(await sendTwo())];
-    expect(singles.map((bytes) => decodeStreamFrame(bytes).ok)).to.deep.equal(Array(4).fill(true));
-    expect(mux.supportsReuse).to.equal(false);
-    for (const bytes of announcement) mux.message(bytes);
-    expect(mux.supportsReuse).to.equal(true);
-    await sent();
-    const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
-    expect((await sendTwo()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
+  it("announces what a node of 0.16.0 waits for, and measures the link at once", async () => {
+    const { announcement } = await open();
+    expect(listFrames(announcement)).to.deep.equal([
+      { kind: "accepted" },
+      { kind: "window", bytes: 2 },
+      { kind: "mark" },
+    ]);
   });
 
-  it("asks for open requests with a frame that older nodes know, and gets the answer", async () => {
+  it("sends the frames of one turn in one message", async () => {
+    const { mux, sent } = await open();
+    for (const stream of [1, 2]) mux.send(stream, { kind: "data", payload: "hello" });
+    const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
+    expect((await sent()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
+  });
+
+  it("asks for open requests, and gets the answer", async () => {
     const answers: unknown[] = [];
     const asker = await open({ requests: (...answer) => answers.push(answer) });
     const peer = await open({ countRequests: (task) => (task === "t1" ? 3 : 0) });
     asker.mux.askRequests(taskId("t1"));
     const question = await asker.sent();
     const refused = { kind: "refused", code: "draining", reason: "t1" } as const;
-    expect(question).to.deep.equal([encodeStreamFrame(0, refused)]);
+    expect(listFrames(question)).to.deep.equal([refused]);
     for (const bytes of question) peer.mux.message(bytes);
     for (const bytes of await peer.sent()) asker.mux.message(bytes);
     expect(answers).to.deep.equal([["t1", 3]]);
   });
 
-  it("marks one stream as the proxy's, before it knows what the peer understands", async () => {
+  it("marks one stream as the proxy's", async () => {
     const opened: unknown[] = [];
     const dialler = await open();
     const peer = await open({ open: (stream, _open, asProxy) => opened.push([stream, asProxy]) });
@@ -86,7 +92,7 @@ describe("MuxLink", () => {
     mux.checkAlive(() => alive.push("same turn"));
     expect(await sent()).to.deep.equal([]);
     mux.checkAlive(() => alive.push("next turn"));
-    expect(await sent()).to.deep.equal([PING]);
+    expect(listFrames(await sent())).to.deep.equal([{ kind: "ping" }]);
     expect(alive).to.deep.equal(["same turn"]);
     mux.message(PONG);
     await sent();

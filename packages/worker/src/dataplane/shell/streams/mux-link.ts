@@ -33,14 +33,10 @@ export interface MuxEvents {
   requests?(task: TaskId, count: number): void;
 }
 
-/** What this end understands. 1: the frame `reuse`. 2: `limit` and marks. */
+/** Tells a node of 0.16.0 that this end reads the frames `reuse` and `limit`, and marks. */
 const STREAM_FEATURE_LEVEL = 2;
 
 export class MuxLink {
-  /** The other end has announced that it knows the frame `reuse`. */
-  supportsReuse = false;
-  /** The same for `limit` and marks. */
-  supportsLimits = false;
   /** The other end has called `retire`. */
   isRetiring = false;
   /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
@@ -67,10 +63,10 @@ export class MuxLink {
     this.#clock = clock;
     this.#link = link;
     this.#events = events;
-    // Announces that this end reads batches, and its level. Older nodes ignore both: no stream has
-    // number 0.
+    // A node of 0.16.0 waits for these two before it sends batches or uses those frames.
     this.send(0, { kind: "accepted" });
     this.send(0, { kind: "window", bytes: STREAM_FEATURE_LEVEL });
+    this.#mark();
   }
 
   add(stream: number, receiver: StreamReceiver): void {
@@ -140,20 +136,17 @@ export class MuxLink {
     this.send(0, { kind: "ping" });
   }
 
-  /** Asks for no more streams on this link. Older nodes ignore it: no stream has number 0. */
+  /** Asks for no more streams on this link. No stream has number 0. */
   retire(): void {
     this.send(0, { kind: "end" });
   }
 
-  /** Asks for the peer's open requests to a task. Older nodes ignore it, as they do `retire`. */
+  /** Asks for the peer's open requests to a task. */
   askRequests(task: TaskId): void {
     this.send(0, { kind: "refused", code: "draining", reason: task });
   }
 
-  /**
-   * Asks that the task of the stream, which opens next, sees the proxy address. Older nodes ignore
-   * a frame of an unknown stream. A new frame would have to wait for the peer's level.
-   */
+  /** Asks that the task of the stream, which opens next, sees the proxy address. */
   markAsProxy(stream: number): void {
     this.send(stream, { kind: "accepted" });
   }
@@ -214,13 +207,6 @@ export class MuxLink {
         return this.#events.requests?.(frame.taskId, frame.count);
       case "end":
         return this.#retiring();
-      case "accepted":
-        this.#unsent.usesBatches = true;
-        return;
-      case "window":
-        this.supportsReuse = frame.bytes >= 1;
-        this.supportsLimits = frame.bytes >= 2;
-        return this.#mark();
       case "refused":
         return frame.code === "draining" ? this.#answerRequests(taskId(frame.reason)) : undefined;
       default:
@@ -261,7 +247,7 @@ export class MuxLink {
   }
 
   #mark(): void {
-    const kind = this.supportsLimits ? this.#window.nextMark(this.#clock.now()) : undefined;
+    const kind = this.#window.nextMark(this.#clock.now());
     if (kind !== undefined) this.send(0, { kind });
   }
 

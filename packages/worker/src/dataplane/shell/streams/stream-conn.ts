@@ -59,8 +59,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   get reusable(): ReusableStream | undefined {
-    const { supportsReuse, isRetiring } = this.#mux;
-    return supportsReuse && !isRetiring && this.#unsent.bytes === 0 ? this : undefined;
+    return !this.#mux.isRetiring && this.#unsent.bytes === 0 ? this : undefined;
   }
 
   get queuedBytes(): number {
@@ -197,7 +196,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
   }
 
   #limitWindow(): void {
-    if (this.#mux.supportsLimits) this.#perform(this.#flow.limit(this.meter.allowance.windowBytes));
+    this.#perform(this.#flow.limit(this.meter.allowance.windowBytes));
   }
 
   /** The stream stays on its link until the reset is sent. */

@@ -7,7 +7,8 @@ import { expect } from "chai";
 import { RELAYED_STREAMS_MAX } from "../../../limits.ts";
 import { PoolMonitor } from "../../../pools/pool-monitor.ts";
 import { BufferBudget } from "../../../pools/shell/buffer-budget.ts";
-import { decodeStreamFrame, encodeStreamFrame } from "../../stream-frame.ts";
+import { decodeStreamMessage } from "../../stream-batch.ts";
+import { encodeStreamFrame } from "../../stream-frame.ts";
 import { socketTcp } from "../sockets/socket-tcp.ts";
 import { StreamServer } from "./stream-server.ts";
 
@@ -30,8 +31,9 @@ describe("StreamServer", () => {
     });
     const refused: number[] = [];
     const send = (bytes: Uint8Array) => {
-      const decoded = decodeStreamFrame(bytes);
-      if (decoded.ok && decoded.value.frame.kind === "refused") refused.push(decoded.value.stream);
+      const decoded = decodeStreamMessage(bytes);
+      for (const { stream, frame } of decoded.ok ? decoded.value : expect.fail(decoded.error))
+        if (frame.kind === "refused") refused.push(stream);
     };
     const link = (server.accept as () => LinkReceiver)();
     link.opened({ send } as unknown as Link);

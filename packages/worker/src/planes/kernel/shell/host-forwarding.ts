@@ -44,11 +44,6 @@ export function disableForwarding(): void {
   if (ipv6 === SKEIN_FORWARDING) writeSetting(`${IPV6}/all/forwarding`, 0);
 }
 
-/** Whether the whole machine forwards IPv4, as `net.ipv4.ip_forward` says. */
-export function isRouter(): boolean {
-  return readSetting(`${IPV4}/all/forwarding`) === 1;
-}
-
 function listInterfaces(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => name !== "all" && name !== "default");
 }

@@ -27,7 +27,6 @@ import {
 } from "../../../dataplane/shell/listen-addresses.ts";
 import { KERNEL_LINGER_MS } from "../../../discovery/limits.ts";
 import type { NetworkPlane, NetworkPlaneTask, TaskNamespaces } from "../../plane.ts";
-import { ANY_PORT_MAP } from "../balancing-chains.ts";
 import { buildEgressTables, EGRESS_RANGE } from "../egress-rules.ts";
 import { needsEncryptedTunnel } from "../encryption.ts";
 import {
@@ -45,17 +44,11 @@ import {
   planKernelNetworkObjects,
   type TaskNetworkConfig,
 } from "../plan.ts";
-import { buildNftProxyChains, PROXY_CHAIN } from "../proxy-address.ts";
 import { buildIpv6Rules, buildNftRules } from "../rules.ts";
 import { CoalescingRunner } from "./coalescing-runner.ts";
 import { FirewallWatcher } from "./firewall-watcher.ts";
 import { FlowReconciler } from "./flow-reconciler.ts";
-import {
-  disableForwarding,
-  enableForwarding,
-  isRouter,
-  readForwarding,
-} from "./host-forwarding.ts";
+import { disableForwarding, enableForwarding, readForwarding } from "./host-forwarding.ts";
 import {
   createTunnel,
   detectTaskMtu,
@@ -76,10 +69,6 @@ const KERNEL_AUDIT_MS = 5000;
  * few large packets cost a user-space process far less than many small ones.
  */
 const INNER_NETWORK_MTU = 32_000;
-
-const FORWARDING_WARNING =
-  "this machine forwards all IPv4 traffic, which Skein turned on before 0.9.0; " +
-  "unless another program needs that, run: sysctl net.ipv4.ip_forward=0";
 
 export interface KernelPlaneOptions {
   readonly node: NodeNetworkConfig;
@@ -132,10 +121,7 @@ export class KernelPlane implements NetworkPlane {
   readonly #linkSync = new CoalescingRunner(() => this.#try((state) => this.#syncLinks(state)));
   #closed = false;
   #setReady: () => void = () => undefined;
-  /**
-   * Resolves when the kernel has this release's rules and routes. Those that an older release left
-   * on the loopback plane cannot answer frames from other nodes.
-   */
+  /** Resolves when the kernel has the rules and routes that answer frames from other nodes. */
   readonly ready = new Promise<void>((resolve) => {
     this.#setReady = resolve;
   });
@@ -179,17 +165,8 @@ export class KernelPlane implements NetworkPlane {
       if (!(await this.has(taskId))) this.#awaited.delete(taskId);
     }
     this.#runs.adopt(this.#awaited);
-    const found = await this.#rules.list();
-    if (found === "") this.#routes = [];
-    else if (!found.includes(PROXY_CHAIN)) {
-      // The complete rules contain these chains, and a failure to load those is logged.
-      await this.#rules.add(buildNftProxyChains(this.#node)).catch(() => undefined);
-    }
-    if (found.includes(ANY_PORT_MAP)) this.#setReady();
-    // Rules without this set are those of 0.2.0 or older.
-    if (found !== "" && !found.includes("set unrouted") && isInner !== true && isRouter()) {
-      this.#log.write("warn", FORWARDING_WARNING);
-    }
+    if ((await this.#rules.list()) === "") this.#routes = [];
+    else this.#setReady();
     await this.#run();
     this.#schedule();
     return new Set();
@@ -430,7 +407,7 @@ export class KernelPlane implements NetworkPlane {
   }
 }
 
-/** Also runs in a network that an earlier release has made, so every step is idempotent. */
+/** Also runs in a network that a previous agent has made, so every step is idempotent. */
 async function setUpInnerNetwork(tools: NetTools, hasCtTimeout: boolean): Promise<void> {
   // A task's SYN returns through the tunnel. The rules check source addresses themselves.
   const script = `for one in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >"$one"; done

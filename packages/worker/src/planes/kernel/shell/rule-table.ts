@@ -35,12 +35,6 @@ export class NftRuleTable {
     return isModified;
   }
 
-  /** Adds chains to a previous agent's IPv4 table. The first `load` replaces them. */
-  async add(chains: string): Promise<void> {
-    const input = `table ip ${this.#name} {${chains}\n}\n`;
-    await this.#tools.run({ program: "nft", args: ["-f", "-"], input });
-  }
-
   async remove(): Promise<void> {
     for (const family of ["ip", "ip6"]) {
       const args = ["delete", "table", family, this.#name];
