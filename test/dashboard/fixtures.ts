@@ -398,6 +398,7 @@ export const FIXTURES = {
         versions: [
           {
             version: 3,
+            number: 3,
             current: true,
             changes: [
               { path: "TaskTemplate.ContainerSpec.Env", before: "[]", after: '["COLOUR=blue"]' },
@@ -405,11 +406,12 @@ export const FIXTURES = {
           },
           {
             version: 2,
+            number: 2,
             current: false,
             until: NOW - 700_000,
             changes: [{ path: "Mode.Replicated.Replicas", before: "3", after: "7" }],
           },
-          { version: 1, current: false, until: NOW - 4_000_000, changes: [] },
+          { version: 1, number: 1, current: false, until: NOW - 4_000_000, changes: [] },
         ],
       },
       logs: {},

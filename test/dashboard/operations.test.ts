@@ -99,7 +99,7 @@ describe("dashboard: daily work", () => {
         { path: env, after: '["KEY=secret"]' },
       ],
       [],
-    ].map((changes, at) => ({ version: 9 - at, current: at === 0, changes }));
+    ].map((changes, at) => ({ version: 9 - at, number: 3 - at, current: at === 0, changes }));
     const api = { call: async (_request: ApiRequest) => ok(history) } as ApiClient;
     const versions = await fetchServiceVersions(api, "web", "full");
     expect(versions.map(({ rollbackChanges }) => rollbackChanges)).to.deep.equal([

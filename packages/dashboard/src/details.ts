@@ -38,8 +38,8 @@ export interface TestLoadStats {
 export interface ServiceVersion {
   /** Its id, as `rollback --to` takes it. */
   readonly version: number;
-  /** Counts from 1. Managers of earlier releases omit it. */
-  readonly number?: number;
+  /** Counts from 1. */
+  readonly number: number;
   readonly current: boolean;
   readonly imageGone?: boolean;
   /** When it was replaced. */

@@ -71,7 +71,7 @@ export interface DashboardCluster {
 }
 
 export interface DashboardProblem {
-  /** Such as "crash-loop". Managers of earlier releases omit it and `severity`. */
+  /** Such as "crash-loop". */
   readonly kind?: string;
   readonly severity?: string;
   /** "cluster", or a kind and a name, such as "node worker-1". */
@@ -183,10 +183,10 @@ export interface DashboardService {
   /** The number of its current spec `Version`. Scaling changes it, too. Absent in a past state. */
   readonly specVersion?: number;
   readonly update?: { readonly state: string; readonly message: string };
-  /** Of the spec in force. Absent in a past state, and from managers of earlier releases. */
+  /** Of the spec in force. Absent in a past state. */
   readonly rollout?: "progressing" | "blocked" | "failed" | "complete";
   readonly stack?: string;
-  /** Managers of earlier releases omit it, `stack` and `job`. */
+  /** Absent in a past state. */
   readonly image?: string;
   /** Set if it runs a program of the node, whose image is only "host". */
   readonly command?: string;

@@ -27,6 +27,8 @@ const web = {
   ports: [80],
   version: 9,
   taskVersion: 7,
+  image: "host",
+  rollout: { state: "complete", desired: 2, ready: 2, completed: 0 } as const,
 };
 
 const ROWS: Pick<LiveStreamLine, "nodes" | "services" | "tasks"> = {

@@ -62,9 +62,9 @@ export function toDashboardService(id: string, live: LiveService): DashboardServ
     specVersion: live.version,
     mode: mode === "replicated" || mode === "global" ? mode : "job",
     ...(update !== undefined && { update }),
-    ...(live.rollout && { rollout: (live.rollout.current ?? live.rollout).state }),
+    rollout: (live.rollout.current ?? live.rollout).state,
     ...(stack !== undefined && { stack }),
-    ...(image !== undefined && { image }),
+    image,
     ...(live.command !== undefined && { command: live.command }),
     ...(job !== undefined && { job: toDashboardJob(job) }),
   };

@@ -1,6 +1,5 @@
 /** What the dashboard takes from `GET /skein/v1/status`, the source of `skein status`. */
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
-import { readNodesToStart } from "@skein/common/model/message-codes";
 import type { DashboardNode, DashboardProblem, DashboardService } from "@skein/dashboard/protocol";
 
 export interface StatusReport {
@@ -26,7 +25,7 @@ export function toStatusReport(status: ManagerStatusResponse, at: number): Statu
     at,
     problems: status.problems.map((problem) => {
       const { kind, severity, object, problem: text, remedy } = problem;
-      const suggestsStart = readNodesToStart(problem).length > 0;
+      const suggestsStart = (problem.nodesToStart ?? []).length > 0;
       return {
         object,
         text,

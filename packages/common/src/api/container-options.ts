@@ -13,8 +13,7 @@ interface Options extends Pick<EngineMountSettings, "Mounts"> {
 }
 
 /**
- * Returns no options for the image `host` and for bundles, because older managers must be able to
- * read those specs.
+ * Returns no options for the image `host` and for bundles, so that their stored specs stay equal.
  */
 export function readContainerOptions(spec: Options): Pick<ProcessSpec, "container"> {
   if (!isContainerImage(spec.Image ?? "")) return {};

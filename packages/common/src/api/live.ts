@@ -96,13 +96,11 @@ const liveServiceSchema = v.object({
   taskVersion: count,
   update: v.exactOptional(v.object({ state: text, message: text })),
   stack: v.exactOptional(text),
-  /** A manager of an earlier release omits it, `stack` and `job`. */
-  image: v.exactOptional(text),
+  image: text,
   /** The start of the command line, if the image is `host`. For display: it is not quoted. */
   command: v.exactOptional(text),
   job: v.exactOptional(jobSummarySchema),
-  /** A manager of an earlier release omits it. */
-  rollout: v.exactOptional(rolloutSchema),
+  rollout: rolloutSchema,
 });
 export type LiveService = Decoded<typeof liveServiceSchema>;
 

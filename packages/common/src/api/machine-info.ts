@@ -33,7 +33,7 @@ const machineCheckReportSchema = v.object({
 });
 export type MachineCheckReport = Decoded<typeof machineCheckReportSchema>;
 
-/** Each is sent only on request, as in `?usage=1`. Earlier releases never send them. */
+/** Each is sent only on request, as in `?usage=1`. */
 export const MACHINE_PARTS = [
   "usage",
   "taskSizes",
@@ -62,7 +62,7 @@ const usageSchema = v.object({
 /** Absent if it could not be measured. */
 const bytes = v.optional(v.number());
 const volumeSchema = v.object({
-  /** The stack that created it, or empty. Nodes of earlier releases leave it out. */
+  /** The stack that created it, or empty. */
   stack: v.optional(v.string()),
   /** Its first name. Absent if an earlier release created it. */
   createdAs: v.optional(v.string()),
@@ -80,6 +80,7 @@ const leaderlessTaskSchema = v.object({
 });
 export type LeaderlessTask = Decoded<typeof leaderlessTaskSchema>;
 
+/** Later fields stay optional: `skein upgrade` must read a node that is too old, to name it. */
 export const machineInfoSchema = v.object({
   name: v.string(),
   /** Skein's version. On an installed node it includes a digest of the program's files. */
@@ -89,20 +90,20 @@ export const machineInfoSchema = v.object({
   installed: v.boolean(),
   /** Whether the node has a session with the leader. */
   connected: v.boolean(),
-  /** The node's last assignments, while it has no such session. Earlier releases omit them. */
+  /** The node's last assignments, while it has no such session. */
   withoutLeader: v.optional(v.array(leaderlessTaskSchema)),
   uptimeMs: v.number(),
   wall: v.number(),
   diskBytes: v.number(),
   diskFreeBytes: v.number(),
-  /** A `DiskLevel`. Earlier releases omit it. */
+  /** A `DiskLevel`. */
   diskLevel: v.optional(v.string()),
   plane: v.string(),
   limits: v.array(v.string()),
   /** For each resource limit that the node cannot enforce, the reason. */
   lacks: v.record(v.string(), v.string()),
   upgrade: v.optional(upgradeStateSchema),
-  /** With `?check=1` the node runs its probes first. Earlier releases do not. */
+  /** With `?check=1` the node runs its probes first. */
   checks: v.optional(machineCheckReportSchema),
   /** With `?check=promotion&leader=ADDRESS`, the node and the managers dial each other first. */
   promotion: v.optional(promotionCheckSchema),

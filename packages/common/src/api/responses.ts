@@ -1,7 +1,7 @@
 /**
  * Each route's response, as a schema. Nodes declare their responses with these types, and the
  * command line reads them with the same types, so a renamed field fails to compile on both sides.
- * A field added after a release must be optional, because older nodes do not send it.
+ * A field added after a release is optional while nodes of that release are supported.
  */
 
 import * as v from "valibot";

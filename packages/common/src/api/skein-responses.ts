@@ -25,7 +25,7 @@ export const explainResponseSchema = v.object({
   serving: v.exactOptional(v.number()),
   problems: v.exactOptional(v.array(clusterProblemSchema)),
   job: v.exactOptional(jobSummarySchema),
-  /** Only for a service. A manager of an earlier release omits it and `specDigests`. */
+  /** Only for a service, like `specDigests`. */
   rollout: v.exactOptional(rolloutSchema),
   specDigests: v.exactOptional(specDigestsSchema),
 });
@@ -75,8 +75,8 @@ export type ServiceChangePlan = Decoded<typeof servicePlanSchema>;
 export const serviceVersionSchema = v.object({
   /** The version of the service's spec, as `rollback --to` takes it. */
   version: v.number(),
-  /** Counts the service's versions from 1. Managers of earlier releases omit it. */
-  number: v.exactOptional(v.number()),
+  /** Counts the service's versions from 1. */
+  number: v.number(),
   current: v.boolean(),
   /** Its image or bundle was evicted, so that a rollback is refused. */
   imageGone: v.exactOptional(v.boolean()),
@@ -268,7 +268,7 @@ export const deployedStackSchema = v.looseObject({
   Warnings: v.array(v.string()),
   /** Absent if there is none. */
   Risks: v.exactOptional(v.array(serviceRiskSchema)),
-  /** Of each service's requested spec, or null for its removal. Earlier releases omit it. */
-  SpecDigests: v.exactOptional(v.record(v.string(), v.nullable(v.string()))),
+  /** Of each service's requested spec, or null for its removal. */
+  SpecDigests: v.record(v.string(), v.nullable(v.string())),
 });
 export type DeployedStack = Decoded<typeof deployedStackSchema>;

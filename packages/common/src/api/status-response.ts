@@ -6,8 +6,8 @@ import { rolloutSchema } from "./rollout.ts";
 
 export const clusterProblemSchema = v.object({
   /**
-   * `kind` and `subject` identify a problem while its text changes (model/problem-kinds.ts).
-   * Managers of earlier releases omit them and `severity`.
+   * `kind` and `subject` identify a problem while its text changes (model/problem-kinds.ts). A
+   * finding of `explain` or `doctor` may lack them and `severity`.
    */
   kind: v.exactOptional(v.string()),
   subject: v.exactOptional(v.string()),
@@ -16,7 +16,7 @@ export const clusterProblemSchema = v.object({
   object: v.string(),
   problem: v.string(),
   remedy: v.string(),
-  /** The nodes of `skein start` in the remedy. Read it with `readNodesToStart`. */
+  /** The nodes of `skein start` in the remedy. */
   nodesToStart: v.exactOptional(v.array(v.string())),
   /** How often a task failed in a row. The task's output has the details. */
   failures: v.exactOptional(v.number()),
@@ -34,7 +34,7 @@ const nodeSchema = v.object({
   availability: v.string(),
   /** Set if the node runs only tasks whose constraints select it. */
   reserved: v.exactOptional(v.literal(true)),
-  /** Set if `skein up` runs the node. A manager of an earlier release omits it. */
+  /** Set if `skein up` runs the node. */
   local: v.exactOptional(v.literal(true)),
   state: v.string(),
   message: v.string(),
@@ -59,10 +59,9 @@ const serviceSchema = v.object({
   desired: v.number(),
   /** Only for jobs. */
   completed: v.exactOptional(v.number()),
-  /** Only for jobs. A manager of an earlier release omits it. */
+  /** Only for jobs. */
   job: v.exactOptional(jobSummarySchema),
-  /** A manager of an earlier release omits it. */
-  rollout: v.exactOptional(rolloutSchema),
+  rollout: rolloutSchema,
   /** What a change from a stack deployment waits for. */
   held: v.exactOptional(v.string()),
   /** The kind of its most serious problem, even if the list of problems is cut short. */
@@ -77,8 +76,8 @@ const managerSchema = v.object({
     id: v.string(),
     name: v.string(),
     plane: v.string(),
-    /** Where published ports listen. A manager of an earlier release omits it. */
-    publishAddresses: v.exactOptional(v.array(v.string())),
+    /** Where published ports listen. */
+    publishAddresses: v.array(v.string()),
   }),
   answeredBy: v.object({ id: v.string(), name: v.string(), role: v.string() }),
   /** This manager cannot confirm that it has the newest state. */

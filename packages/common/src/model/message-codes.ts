@@ -1,27 +1,11 @@
 /**
  * Codes for the messages that programs act on. A producer sends the code beside its message, and a
- * consumer decides by the code. Nodes up to 0.2.0 send only the text, and what they stored has only
- * the text, so this file is the one place that recognizes a text.
- *
- * Those nodes and their CLI read the texts of new nodes too. While a cluster can contain them, a
- * reworded message must still match its pattern.
+ * consumer decides by the code. What releases up to 0.2.0 stored has only the text, so this file is
+ * the one place that recognizes a text.
  */
 
-/** The texts that released nodes send without a code. A new code needs no pattern. */
+/** The stored texts that may lack a code. A new code needs no pattern. */
 const PATTERNS = {
-  // API errors.
-  "no-leader": /does not have a leader/,
-  "not-manager": /^This node is not a swarm manager\. Worker nodes/,
-  "service-not-found": /(?:^|= )service \S+ not found$/,
-  "node-not-found": /(?:^|= )node \S+ not found$/,
-  "config-not-found": /(?:^|= )config \S+ not found$/,
-  "network-not-found": /(?:^|= )network \S+ not found$/,
-  "service-name-taken": /name conflicts with an existing object: service (\S+) already exists$/,
-  "version-conflict": /out of sequence/,
-  "volume-missing": /: there is no such volume$/,
-  "volume-in-use": /: it is in use; /,
-  "volume-exists": /: a volume of that name already exists/,
-  "node-too-old": /it (?:answered|responded with status) 404$/,
   // The message of an update that a task has stopped.
   "failed-task": / of task ([\w-]+)/,
   // Task errors.
@@ -39,20 +23,29 @@ const PATTERNS = {
   "partly-listening": / serves its other ports, but does not listen on (.*)/,
   "wrong-address": /listens on (\S+):(\d+), not on (\S+):(\d+): /,
   "port-taken": / is served by a process other than /,
-  // The launcher's responses.
-  "cluster-stopping": /^the cluster is shutting down$/,
-  "unknown-request": /^malformed request/,
-  // The remedy of a problem.
-  "start-nodes": /skein start ([^,;]+)/,
-  // Nodes and their links.
-  "disk-full": /^its disk is full/,
+  // A node's status.
   stopped: /^worker was stopped$/,
   silent: /^silent for |: no answer$/,
-  "link-rejected":
-    /message refused|malformed|dispatch version|more statuses|were not taken|do not follow/,
 } as const;
 
-export type MessageCode = keyof typeof PATTERNS;
+type StoredCode = keyof typeof PATTERNS;
+
+/** These always come with their message: from the API, the launcher, or a link that closes. */
+type SentCode =
+  | "no-leader"
+  | "not-manager"
+  | `${"service" | "node" | "config" | "network"}-not-found`
+  | "service-name-taken"
+  | "version-conflict"
+  | "volume-missing"
+  | "volume-in-use"
+  | "volume-exists"
+  | "disk-full"
+  | "cluster-stopping"
+  | "unknown-request"
+  | "link-rejected";
+
+export type MessageCode = StoredCode | SentCode;
 
 /** The codes of a task's warning. `busy` is for a task that has served (probe.ts). */
 export type WarningCode =
@@ -70,11 +63,13 @@ export interface CodedMessage {
 
 /** True if the message has this code. Its text counts only if it came without a code. */
 export function hasMessageCode({ code, message = "" }: CodedMessage, wanted: MessageCode): boolean {
-  return code === undefined ? PATTERNS[wanted].test(message) : code === wanted;
+  if (code !== undefined) return code === wanted;
+  const patterns: Partial<Record<MessageCode, RegExp>> = PATTERNS;
+  return patterns[wanted]?.test(message) === true;
 }
 
 /** Returns the values that a text names, in order. The list is empty for another text. */
-export function readMessageValues(text: string, code: MessageCode): readonly string[] {
+export function readMessageValues(text: string, code: StoredCode): readonly string[] {
   return PATTERNS[code].exec(text)?.slice(1) ?? [];
 }
 
@@ -84,16 +79,6 @@ export function readWarningPorts(warning: string): readonly number[] {
   if (closed !== undefined) return [...closed.matchAll(/:(\d+) /g)].map(([, port]) => Number(port));
   const [host = "", own, address, wanted] = readMessageValues(warning, "wrong-address");
   return ["0.0.0.0", "[::]", address].includes(host) ? [Number(wanted), Number(own)] : [];
-}
-
-/** Returns the local nodes that a problem's remedy tells the user to start. */
-export function readNodesToStart(problem: {
-  readonly remedy: string;
-  readonly nodesToStart?: readonly string[];
-}): readonly string[] {
-  return (
-    problem.nodesToStart ?? readMessageValues(problem.remedy, "start-nodes")[0]?.split(" ") ?? []
-  );
 }
 
 /** A link closes with one text, so the code is a prefix of it. */

@@ -11,10 +11,6 @@ export interface ValidityPeriod {
 export const NEW_NODE_REMEDY =
   "To join as a new node, run skein swarm leave --force, which keeps the volumes, and join again.";
 
-export const REJOIN_UNSUPPORTED_MESSAGE =
-  "a manager runs a version before 0.9.0, which cannot renew an expired certificate\n" +
-  "Upgrade the managers, then try again.";
-
 export function isValidAt({ notBefore, notAfter }: ValidityPeriod, wall: number): boolean {
   return notBefore <= wall && wall <= notAfter;
 }

@@ -40,7 +40,10 @@ export const RECONNECT_SPREAD_MS_MAX = 60_000;
 /** The most periods that a leader sends and a worker accepts as `quietMs`. */
 export const QUIET_HEARTBEATS_MAX = 2;
 
-/** Everything an agent needs to run one task; templates are expanded by the agent. */
+/**
+ * Everything an agent needs to run one task; templates are expanded by the agent. A node stores its
+ * assignments, so a later field is optional.
+ */
 export const assignmentSchema = v.object({
   taskId: id<TaskId>(),
   serviceId: shortText,

@@ -112,9 +112,7 @@ function addTitle(problem: DashboardProblem): ListedProblem {
   // The node's message is from the moment when it was marked down.
   const text = problem.text
     .replace(/^down: /, "")
-    .replace(/^silent for (?=\d)/, "silent for over ")
-    // Managers up to 0.2.0 report this wrongly.
-    .replace(/^no leader: changes wait/, "no leader: changes are rejected");
+    .replace(/^silent for (?=\d)/, "silent for over ");
   return { ...problem, title, text, ...(hasScreen && { subject: { screen, name } }) };
 }
 

@@ -60,7 +60,7 @@ function degraded(label: string): ServiceStatus {
 
 function getJobStatus({ job, running, problem }: DashboardService): ServiceStatus {
   if (job !== undefined) return JOB_STATUSES[job.state];
-  // Past states and managers of earlier releases have no summary of the run.
+  // Past states have no summary of the run.
   if (problem === "job-failed") return JOB_STATUSES.failed;
   return running > 0 ? JOB_STATUSES.running : { ...JOB_STATUSES.waiting, label: "idle" };
 }

@@ -6,11 +6,6 @@ import { ConfirmButton } from "./confirm.tsx";
 import { RelativeTime, StatusBadge } from "./controls.tsx";
 import { DataTable } from "./table.tsx";
 
-/** A manager of an earlier release does not count versions, so the id stands in. */
-export function getVersionNumber({ number, version }: ServiceVersion): number {
-  return number ?? version;
-}
-
 export function RollbackButton({
   service,
   to,
@@ -18,7 +13,7 @@ export function RollbackButton({
   readonly service: string;
   readonly to: ServiceVersion;
 }) {
-  const number = getVersionNumber(to);
+  const { number } = to;
   const { rollbackChanges: changes = [], version: id } = to;
   return (
     <ConfirmButton
@@ -52,7 +47,7 @@ export function VersionTable({
       rows={rows}
       empty=""
       columns={[
-        { title: "Version", value: getVersionNumber },
+        { title: "Version", value: ({ number }) => number },
         { title: "ID", value: ({ version }) => version },
         { title: "Deployed", cell: ({ since }) => <RelativeTime at={since} /> },
         {

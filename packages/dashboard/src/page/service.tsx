@@ -23,7 +23,7 @@ import { RouteLink } from "./link.tsx";
 import { LogExcerpt, LogViewer } from "./log-viewer.tsx";
 import { useQuery, useRefreshedQuery } from "./queries.ts";
 import { ServiceConfigList } from "./service-config.tsx";
-import { getVersionNumber, RollbackButton, VersionTable } from "./service-versions.tsx";
+import { RollbackButton, VersionTable } from "./service-versions.tsx";
 import { describeJobTimes } from "./services.tsx";
 import { shownState } from "./store.ts";
 import { EndedTaskTable, formatTaskName, TaskTable } from "./task-tables.tsx";
@@ -95,7 +95,7 @@ function Summary({
   const rate = state.rates.at(-1)?.services[name];
   const parts = [
     mode === "job" ? describeJobTimes(service) : `${running} of ${formatCount(desired, "replica")}`,
-    version && `version ${getVersionNumber(version)}`,
+    version && `version ${version.number}`,
     rate?.p50 !== undefined && `p50: ${rate.p50} ms`,
     rate?.failures && `${formatNumber(rate.failures)} errors/s`,
   ];

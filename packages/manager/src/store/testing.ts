@@ -34,7 +34,7 @@ export interface Bench {
   say(command: Command, envelope?: Partial<CommandEnvelope>): string;
 }
 
-/** Entries have the cluster's version, as a leader's do. `firstVersion` is that of a new cluster. */
+/** Entries have the cluster's version, as a leader's do. A new cluster has `firstVersion`. */
 export function createBench(store = createStore(), firstVersion = COMMAND_VERSION): Bench {
   const changes: RowChange[] = [];
   store.onChange((some) => changes.push(...some));

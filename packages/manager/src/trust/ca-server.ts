@@ -30,7 +30,6 @@ import {
   signClientCertificate,
 } from "@skein/common/system/tls/certificates";
 import { wallTime } from "@skein/common/time";
-import { REJOIN_UNSUPPORTED_MESSAGE } from "@skein/common/trust/expiry";
 import {
   type CaRequest,
   type CertificateRenewRequest,
@@ -277,9 +276,6 @@ export class CaServer {
     }
     const response = await forwardCaRequest(backend, request);
     if (response === undefined) return caErrorResponse(503, "unreachable", "no leader: try again");
-    // This manager has decoded the request, so a leader that cannot is older.
-    if (request.kind === "rejoin" && response.status === 400)
-      return caErrorResponse(501, "unsupported", REJOIN_UNSUPPORTED_MESSAGE);
     return { ...response, type: "application/json" };
   }
 

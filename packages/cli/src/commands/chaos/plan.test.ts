@@ -204,6 +204,7 @@ describe("the plan of skein chaos", () => {
       const found = findRollbackVersion(
         paths.map((path, at) => ({
           version: paths.length - at,
+          number: paths.length - at,
           current: at === 0,
           changes: path ? [{ path }] : [],
         })),

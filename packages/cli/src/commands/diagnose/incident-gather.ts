@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { isNonManagerStatus } from "@skein/common/api/status-response";
-import { hasMessageCode } from "@skein/common/model/message-codes";
 import type { Incident, IncidentNode, StoreHistory } from "@skein/common/recording/incident";
 import { INCIDENT_FORMAT, storeHistorySchema } from "@skein/common/recording/incident";
 import { INCIDENT_BYTES_MAX, RECORDING_SEGMENT_MS } from "@skein/common/recording/limits";
@@ -156,9 +155,6 @@ async function fetchStoreHistory(api: ApiClient, lastMs: number): Promise<Gather
 }
 
 function describeError(error: ApiCallError): string {
-  if (error.status === 404 || hasMessageCode(error, "node-too-old")) {
-    return "its Skein version does not support recording; run skein upgrade";
-  }
   return error.message.replace(/^Cannot read the recording of node \S+: /, "");
 }
 

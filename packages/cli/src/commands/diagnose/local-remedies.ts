@@ -4,7 +4,6 @@
  */
 
 import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
-import { readNodesToStart } from "@skein/common/model/message-codes";
 import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
@@ -61,7 +60,7 @@ function replaceStarts(
   problem: ClusterProblem,
   remedies: ReadonlyMap<string, string>,
 ): ClusterProblem {
-  const names = readNodesToStart(problem);
+  const names = problem.nodesToStart ?? [];
   if (!names.some((name) => remedies.has(name))) return problem;
 
   const commands = new Set(names.map((name) => remedies.get(name) ?? `skein start ${name}`));

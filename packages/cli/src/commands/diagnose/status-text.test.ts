@@ -11,7 +11,8 @@ describe("the texts of status and top", () => {
   });
 
   it("do not show a full count as good in a crash loop or without a majority", () => {
-    const web = { id: "s1", name: "web", running: 1, desired: 1, ports: [] };
+    const rollout = { state: "complete", desired: 1, ready: 1, completed: 0 } as const;
+    const web = { id: "s1", name: "web", running: 1, desired: 1, ports: [], rollout };
     expect([
       describeServiceState(web, false),
       describeServiceState({ ...web, problem: "crash-loop" }, false),

@@ -2,7 +2,7 @@
 
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { EndpointResponse, TypedEndpoint } from "@skein/common/api/responses";
-import { hasMessageCode, readMessageValues } from "@skein/common/model/message-codes";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import type { Result } from "@skein/common/result";
 import type { ApiCallError, ApiClient, ApiRequest } from "../../api/client.ts";
 import { simplifyErrorMessage } from "../../api/client.ts";
@@ -109,7 +109,7 @@ function findRemedy(error: ApiCallError): string {
   const kind = kinds.find((each) => hasMessageCode(error, `${each}-not-found`));
   if (kind !== undefined) return `\nRun: skein ${kind} ls`;
   if (!hasMessageCode(error, "service-name-taken")) return "";
-  const [taken = "NAME"] = readMessageValues(error.message, "service-name-taken");
+  const [, taken = "NAME"] = /service (\S+) already exists$/.exec(error.message) ?? [];
   return `\nUse skein run --update, choose another --name, or run: skein service rm ${taken}`;
 }
 

@@ -8,7 +8,7 @@ import type { ConnectionOptions, PeerCertificate } from "node:tls";
 import { tryParseJson } from "../../json.ts";
 import { fail, ok, type Result } from "../../result.ts";
 import { decodeWith } from "../../schema.ts";
-import { NEW_NODE_REMEDY, REJOIN_UNSUPPORTED_MESSAGE } from "../../trust/expiry.ts";
+import { NEW_NODE_REMEDY } from "../../trust/expiry.ts";
 import { parseJoinToken, tokenDigest } from "../../trust/join-token.ts";
 import {
   buildKeyProofText,
@@ -128,8 +128,6 @@ export async function requestRejoinCertificate(
   // A root before the token's was replaced, perhaps because its key was stolen.
   const tls = { ca: roots.slice(at), cert: identity.certificatePem, key: identity.privateKeyPem };
   const response = await callCa(manager, "/ca/rejoin", { body: request, tls });
-  if (!response.ok && response.error.code === "unsupported")
-    return fail({ code: "unsupported", message: REJOIN_UNSUPPORTED_MESSAGE });
   return response.ok ? parseIssuedCertificate(response.value) : response;
 }
 

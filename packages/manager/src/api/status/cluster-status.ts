@@ -125,7 +125,7 @@ function nodeRow(node: Node, { config, raft }: ClusterStatusInput, message: stri
   };
 }
 
-function serviceRow(view: ClusterView, service: Service, wall = 0): StatusService {
+function serviceRow(view: ClusterView, service: Service, wall = 0): Omit<StatusService, "rollout"> {
   const held = describeHeldChange(view, service);
   const { running, desired, completed } = countServiceTasks(view, service);
   const { updateStatus: update } = service;

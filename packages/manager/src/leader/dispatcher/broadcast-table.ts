@@ -1,8 +1,7 @@
 /**
  * A table that is replicated to every node. A node gets the full table when it connects, and
  * increments after that. All nodes share one version number, so each increment is built once. An
- * update that is too long for one message continues in the next, under the same version. A worker
- * of an earlier release serves from the partial table until the last part arrives.
+ * update that is too long for one message continues in the next, under the same version.
  *
  * Invariant D5: a worker that applied every message has exactly `listRows(view)` as of the last
  * flush, and those rows are at least as new as the index that it was sent.

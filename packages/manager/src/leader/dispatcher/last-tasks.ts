@@ -40,7 +40,6 @@ export function isListedUntilKill(view: ClusterView, task: Task): boolean {
   return service !== undefined && isTaskLive(view, task) && !hasServingTask(view, service);
 }
 
-/** A node of an earlier release never reports this. */
 export function ignoresStopSignal({ desired, status }: Task): boolean {
   const isReported = status.warningCode === ("ignores-stop" satisfies WarningCode);
   return isReported && desired === "shutdown" && status.state === "running";

@@ -3,8 +3,8 @@
  * here undecoded until they are taken.
  *
  * Invariants:
- *   W1. The node gets credit only for what was taken, so it sends at most its window ahead. An
- *       older node ignores the window: its link is paused instead.
+ *   W1. The node gets credit only for what was taken, so it sends at most its window ahead. If
+ *       it sends more, its link is paused.
  *   W2. The end is reported after every line that arrived before it.
  */
 import type { LogLine } from "@skein/common/api/log-frame";
@@ -14,7 +14,7 @@ import { type LogRequest, logMessageCost, logMessageSchema } from "@skein/common
 import { LOG_BATCH_BYTES } from "../../limits.ts";
 import type { ApiBackend } from "../backend.ts";
 
-/** Unread log bytes from one node at which its link is paused. Only older nodes send so much. */
+/** Unread log bytes from one node at which its link is paused. It bounds a faulty node. */
 export const LOG_INBOX_BYTES_MAX = 1024 * 1024;
 /** How long a log request waits for nodes that do not respond. */
 export const LOG_OPEN_TIMEOUT_MS = 5000;

@@ -43,7 +43,7 @@ const containerList = linearizable(async (backend, request) => {
   );
 });
 
-/** A task has no size if its node does not respond, or is of an earlier release. */
+/** A task has no size if its node does not respond. */
 async function withSizes(
   backend: ApiBackend,
   rows: readonly ContainerInfo[],

@@ -130,7 +130,6 @@ export const recordingHandler: ApiHandler = async (backend, request) => {
   });
   if (result.ok) return json(result.value);
   const message = `Cannot read the recording of node ${node}: ${result.error}`;
-  if (result.code === "node-too-old") return errorReply(503, "node-too-old", message);
   return errorReply(503, "node-unreachable", message);
 };
 

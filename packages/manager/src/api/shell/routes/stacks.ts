@@ -137,7 +137,7 @@ async function deploy(
   // Taken with the plan: after the write, the store may show another client's change already.
   let SpecDigests = listDeployedDigests(backend.view, deployment.value);
   const done = async (): Promise<Reply> => {
-    const deployed = deploymentToJson(backend, stackRequest, deployment.value);
+    const deployed = deploymentToJson(backend, stackRequest, deployment.value, SpecDigests);
     const more = await readImageVolumeWarnings(
       backend.images,
       command ? listWrittenSpecs(command) : [],
@@ -145,7 +145,6 @@ async function deploy(
     return json({
       ...deployed,
       Warnings: [...deployed.Warnings, ...unusable, ...more],
-      SpecDigests,
     });
   };
   if (command === undefined) {
@@ -229,11 +228,13 @@ function deploymentToJson(
   backend: ApiBackend,
   stackRequest: StackRequest,
   done: StackDeployment,
+  SpecDigests: DeployedStack["SpecDigests"],
 ): DeployedStack {
   const revisions = findStack(backend.view, stackRequest.name)?.revisions ?? [];
   return {
     Name: stackRequest.name,
     Revision: revisions.at(-1)?.number ?? 0,
+    SpecDigests,
     Changed: done.command !== undefined,
     Changes: done.changes.map(changeToJson),
     Ignored: done.ignored.map(({ path, reason }) => ({ Path: path, Reason: reason })),

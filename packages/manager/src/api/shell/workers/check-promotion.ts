@@ -17,24 +17,18 @@ export async function checkPromotion(
   node: Node,
 ): Promise<Checked<readonly string[]>> {
   const { address, managerPort } = backend.config;
-  const name = nodeName(node);
-  const what = `Cannot promote node ${name}`;
+  const what = `Cannot promote node ${nodeName(node)}`;
   const response = await requestNode(backend, node.id, {
     path: `/skein/v1/machines/${node.id}?check=promotion&leader=${address}:${managerPort}`,
     timeoutMs: PROMOTION_CHECK_MS,
     signal: AbortSignal.timeout(PROMOTION_CHECK_MS),
     bytesMax: 1024 * 1024,
   });
-  if (!response.ok && response.code !== "node-too-old") {
-    return badRequest(`${what}: ${response.error}\nCheck that it runs, and try again.`);
-  }
-
-  const info = response.ok ? decodeWith(machineInfoSchema, response.value) : response;
-  const check = info.ok ? info.value.promotion : undefined;
+  const info = response.ok ? decodeWith(machineInfoSchema, response.value) : undefined;
+  const check = info?.ok ? info.value.promotion : undefined;
   if (check === undefined) {
-    return ok([
-      `Node ${name} runs an earlier release, and was not checked. To see its vote: skein status`,
-    ]);
+    const reason = response.ok ? "its response has no result of the check" : response.error;
+    return badRequest(`${what}: ${reason}\nCheck that it runs, and try again.`);
   }
   return check.error === undefined
     ? ok(check.warnings ?? [])

@@ -2,7 +2,7 @@
 
 import type { ClientRequest } from "node:http";
 import { tryParseJson } from "@skein/common/json";
-import { type CodedResult, fail, failWithCode, ok } from "@skein/common/result";
+import { fail, ok, type Result } from "@skein/common/result";
 import {
   fetchHttpText,
   type HttpRequestOptions,
@@ -29,8 +29,7 @@ export interface NodeRequestOptions {
 }
 
 type Dialer = Pick<ApiBackend, "dialNode">;
-/** `node-too-old`: the node's version lacks the route. */
-type NodeResponse<Value> = CodedResult<Value, "node-too-old">;
+type NodeResponse<Value> = Result<Value, string>;
 type NodeResult = Promise<NodeResponse<unknown>>;
 type NodeText = Promise<NodeResponse<string>>;
 
@@ -100,7 +99,6 @@ async function send(agent: NodeHttpAgent, host: string, options: NodeRequestOpti
   const canRetry = sent?.reusedSocket === true && options.signal?.aborted !== true;
   if (!response.ok) return canRetry ? send(agent, host, options) : response;
   const { status, text } = response.value;
-  if (status === 404) return failWithCode("node-too-old", "it responded with status 404");
   return status === 200 ? ok(text) : fail(`it responded with status ${status}`);
 }
 

@@ -6,7 +6,6 @@ import {
   PATH_CHECK_TIMEOUT_MS,
   pathCheckSchema,
 } from "@skein/common/api/path-check";
-import { formatCapabilityRelease } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
 import { decodeWith } from "@skein/common/schema";
 import { nodeName } from "../../../store/node-name.ts";
@@ -40,10 +39,7 @@ async function askNode(backend: ApiBackend, node: Node, body: string): Promise<N
     timeoutMs: NODE_TIMEOUT_MS,
     bytesMax: PATH_CHECK_BYTES_MAX,
   });
-  if (!response.ok) {
-    if (response.code !== "node-too-old") return failed(response.error);
-    return failed(`the node needs ${formatCapabilityRelease("extended-mounts")}`);
-  }
+  if (!response.ok) return failed(response.error);
   const decoded = decodeWith(pathCheckSchema, response.value);
   const own = decoded.ok ? decoded.value.Nodes[0] : undefined;
   return own === undefined ? failed("the node's response is invalid") : { ...own, ...names };
