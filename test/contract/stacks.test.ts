@@ -1,7 +1,9 @@
 /** Deploys, updates, rolls back and removes stacks through the API, and checks errors. */
+import { COMMAND_VERSION_MIN } from "@skein/manager/store/command-version";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
+import { until } from "../support/wait.ts";
 
 interface DeployResponse {
   readonly Revision: number;
@@ -282,6 +284,36 @@ describe("stacks", () => {
     expect(actions(await deploy("dots", { services }))).to.include("create service dots_php8.1");
     const Compose = { services: { "a..b": web() } };
     expect(await deployError("dots", { Compose })).to.include("dots between them");
+  });
+
+  it("are rolled back automatically, also for a plain API call", async () => {
+    const quick = { update_config: { monitor: "1ms" }, rollback_config: { monitor: "1ms" } };
+    const file = (command: string) => ({ services: { web: web({ command, deploy: quick }) } });
+    const { view } = cluster.store;
+    const readOutcome = (at: number) =>
+      until(10_000, "the revision has an outcome", async () => {
+        const stack = view.stacks.list().find(({ name }) => name === "auto");
+        const { outcome } = stack?.revisions[at] ?? {};
+        return outcome === "deploying" ? undefined : outcome;
+      });
+    const { start } = cluster;
+    cluster.start = (task) =>
+      JSON.stringify(task.spec).includes("broken") ? { state: "failed", message: "" } : start(task);
+
+    await deploy("auto", file("sound"));
+    expect(await readOutcome(0)).to.equal("succeeded");
+    await deploy("auto", file("broken"));
+    expect(await readOutcome(1)).to.equal("failed");
+    expect(JSON.stringify(view.serviceByName("auto_web")?.spec.task)).to.include("sound");
+  });
+
+  it("are refused in a dry run if a manager lacks what they need", async () => {
+    const older = await FakeCluster.start(1, 0, COMMAND_VERSION_MIN - 1);
+    const route = "POST /skein/v1/stacks/early?dry-run=1";
+    const body = { Compose: { services: { web: web() } } };
+    const { status, message } = await requestApi(older.managers[0]?.socket ?? "", route, { body });
+    await older.close();
+    expect(`${status} ${message}`).to.match(/^501 .*earlier release\nRun: skein upgrade/);
   });
 
   it("keep the default order of a service with a domain, and are then unchanged", async () => {

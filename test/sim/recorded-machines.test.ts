@@ -1,7 +1,9 @@
 /** Agents, gossip and the dispatcher are recorded in a simulated cluster, and replayed. */
+
 import { must } from "@skein/common/assert";
 import { configId, secretId, serviceId } from "@skein/common/ids";
 import type { ProcessSpec } from "@skein/common/model/service";
+import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import type { Incident } from "@skein/common/recording/incident";
 import { RECORDING_ROUTINE_FLUSH_MS } from "@skein/common/recording/recorder";
 import { decodeRecordingSegment, encodeRecordingFrame } from "@skein/common/recording/segment";
@@ -95,16 +97,21 @@ describe("recorded agents, gossip and dispatchers", () => {
     expect(times.size).to.be.within(5, 7);
   });
 
-  it("report a state that breaks an invariant", () => {
+  it("report a state that breaks an invariant, as a fault unless an old release kept it", () => {
     const world = started({ seed: 4, managers: 1, workers: 1, haste: 60 });
     create(world, "web", 1);
     world.run(12_000);
-    const incident = withSegments(world.incident(), (segments) =>
-      segments.slice(-2).map(madeWrong),
-    );
-    expect(markers(new IncidentReplay(incident), "fault").join()).to.match(
-      /breaks an invariant: .*task/,
-    );
+    const recorded = world.incident();
+    const replayAs = (version: string) =>
+      new IncidentReplay(
+        withSegments(recorded, (all) => all.slice(-2).map((bytes) => madeWrong(bytes, version))),
+      );
+    const broken = /breaks an invariant: .*task/;
+    expect(markers(replayAs(PREVIOUS_RELEASE), "fault").join()).to.match(broken);
+
+    const old = replayAs("0.9.0");
+    expect(markers(old, "fault")).to.deep.equal([]);
+    expect(old.differences.join()).to.match(broken).and.include("recorded by Skein 0.9.0");
   });
 });
 
@@ -163,7 +170,7 @@ function markers(replay: IncidentReplay, kind: string): readonly string[] {
 }
 
 /** Changes the saved running tasks into ready ones that the data plane knows. */
-function madeWrong(bytes: Uint8Array): Uint8Array {
+function madeWrong(bytes: Uint8Array, version: string): Uint8Array {
   const segment = decodeRecordingSegment(bytes);
   if (!segment.ok) return bytes;
   const { head, frames } = segment.value;
@@ -175,7 +182,7 @@ function madeWrong(bytes: Uint8Array): Uint8Array {
     );
     return { ...frame, state };
   });
-  return Buffer.concat([head, ...changed].map(encodeRecordingFrame));
+  return Buffer.concat([{ ...head, version }, ...changed].map(encodeRecordingFrame));
 }
 
 /** Puts a planted text wherever a user's data can reach an agent, gossip or the dispatcher. */
