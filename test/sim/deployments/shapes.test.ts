@@ -146,7 +146,8 @@ function mayEndEitherWay({ shape, release: { web }, before, legacy, hasTraffic }
 
 /** Returns the rules that the run breaks. */
 function checkRow(row: Row): readonly string[] {
-  const { site, programs, revisions, uptime } = runRow(row);
+  const run = runRow(row);
+  const { site, revisions, uptime } = run;
   const { outcome, failure } = must(revisions[1], "the deployment's revision");
   const versions = site.list("web").map(({ version }) => version);
   const faults: string[] = [];
@@ -156,6 +157,19 @@ function checkRow(row: Row): readonly string[] {
   if (row.succeeds && outcome === "succeeded" && uptime < 1)
     faults.push("it has succeeded, but the site fails");
 
+  faults.push(...checkRollback(row, run));
+
+  const isGood = Object.keys(row.release).length === 0 && row.legacy === undefined;
+  if (isGood && site.poller.probes > PROBES_MAX)
+    faults.push(`it sent ${site.poller.probes} probes`);
+
+  const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
+  return faults.map((fault) => `${row.name}: ${fault}; ${end}`);
+}
+
+/** A rollback happens where it helps, and never does harm. */
+function checkRollback(row: Row, { site, programs, uptime }: ReturnType<typeof runRow>): string[] {
+  const faults: string[] = [];
   const mayGoBack = programs.isOldVersionUsable && !row.writes && !row.before?.web;
   if (mayGoBack && uptime < 1) faults.push("the old version works, but does not serve");
   if (row.writes && /2.*1/.test(site.listStarts("web").join()))
@@ -167,12 +181,7 @@ function checkRow(row: Row): readonly string[] {
   if (uptime < paused - MEASURE.tolerance) faults.push(`a pause would have served ${paused}`);
 
   if (site.forwards > 1) faults.push("it went forward twice");
-  const isGood = Object.keys(row.release).length === 0 && row.legacy === undefined;
-  if (isGood && site.poller.probes > PROBES_MAX)
-    faults.push(`it sent ${site.poller.probes} probes`);
-
-  const end = `web runs ${versions} and serves ${uptime.toFixed(2)}, after "${failure?.reason}"`;
-  return faults.map((fault) => `${row.name}: ${fault}; ${end}`);
+  return faults;
 }
 
 describe("a simulated deployment", function () {

@@ -106,33 +106,15 @@ export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<Sw
   }
   const large = validateFieldSizes(swarmSpecShape, spec, "Cannot use these swarm settings");
   if (large !== undefined) return large;
-  const ca = spec.CAConfig;
-  const isExternal = [ca?.SigningCACert, ca?.SigningCAKey].some((pem) => (pem ?? "") !== "");
-  if (isExternal || (Array.isArray(ca?.ExternalCAs) && ca.ExternalCAs.length > 0)) {
-    return unsupported(
-      "Cannot use that certificate authority: external CAs are not supported\n" +
-        "Run: skein swarm ca --rotate",
-    );
-  }
-  const lifeMs = ca?.NodeCertExpiry;
-  const certificateLifeMs =
-    lifeMs === undefined ? current.certificateLifeMs : toMilliseconds(lifeMs);
-  if (lifeMs !== undefined && certificateLifeMs < CERTIFICATE_LIFE_MS_MIN) {
-    return invalidArgument("minimum certificate expiry time is: 1h0m0s");
-  }
+
+  const ca = readCaSettings(spec.CAConfig, current);
+  if (!ca.ok) return ca;
   const limit = spec.Orchestration?.TaskHistoryRetentionLimit;
   if (limit !== undefined && limit < 0) {
     return invalidArgument("TaskHistoryRetentionLimit must not be negative");
   }
-  // The docker CLI sends a period only if the user gave one, or if it read one from the cluster.
-  const period = spec.Dispatcher?.HeartbeatPeriod;
-  const heartbeatMs = period === undefined ? current.heartbeatMs : toMilliseconds(period);
-  if (heartbeatMs < HEARTBEAT_MS_MIN || heartbeatMs > HEARTBEAT_MS_MAX) {
-    const range = `from ${HEARTBEAT_MS_MIN}ms to ${HEARTBEAT_MS_MAX / 60_000}m`;
-    return invalidArgument(
-      `HeartbeatPeriod is out of range: --dispatcher-heartbeat must be ${range}`,
-    );
-  }
+  const heartbeat = readHeartbeatMs(spec.Dispatcher, current.heartbeatMs);
+  if (!heartbeat.ok) return heartbeat;
   const addresses = spec.PublishAddresses && parsePublishAddresses(spec.PublishAddresses);
   if (addresses?.ok === false) return invalidArgument(`invalid --publish-addr: ${addresses.error}`);
   const labels = mergeClusterLabels(current.labels, spec.Labels);
@@ -143,13 +125,51 @@ export function readSwarmSpec(body: unknown, current: SwarmSettings): Checked<Sw
   return ok({
     ...snapshots.value,
     ...(publishAddresses && { publishAddresses }),
-    heartbeatMs,
+    heartbeatMs: heartbeat.value,
     labels: labels.value,
     taskHistoryLimit: limit ?? current.taskHistoryLimit,
-    certificateLifeMs,
-    forceRotate: Math.max(current.forceRotate, ca?.ForceRotate ?? 0),
+    ...ca.value,
     autolock: spec.EncryptionConfig?.AutoLockManagers ?? current.autolock,
   });
+}
+
+function readCaSettings(
+  ca: GoValue<typeof swarmSpecShape>["CAConfig"],
+  current: SwarmSettings,
+): Checked<Pick<SwarmSettings, "certificateLifeMs" | "forceRotate">> {
+  const hasOwnRoot = [ca?.SigningCACert, ca?.SigningCAKey].some((pem) => (pem ?? "") !== "");
+  const hasExternalSigner = Array.isArray(ca?.ExternalCAs) && ca.ExternalCAs.length > 0;
+  if (hasOwnRoot || hasExternalSigner) {
+    return unsupported(
+      "Cannot use that certificate authority: external CAs are not supported\n" +
+        "Run: skein swarm ca --rotate",
+    );
+  }
+
+  const lifeMs = ca?.NodeCertExpiry;
+  const certificateLifeMs =
+    lifeMs === undefined ? current.certificateLifeMs : toMilliseconds(lifeMs);
+  if (lifeMs !== undefined && certificateLifeMs < CERTIFICATE_LIFE_MS_MIN) {
+    return invalidArgument("minimum certificate expiry time is: 1h0m0s");
+  }
+  const forceRotate = Math.max(current.forceRotate, ca?.ForceRotate ?? 0);
+  return ok({ certificateLifeMs, forceRotate });
+}
+
+function readHeartbeatMs(
+  dispatcher: GoValue<typeof swarmSpecShape>["Dispatcher"],
+  currentMs: number,
+): Checked<number> {
+  // The docker CLI sends a period only if the user gave one, or if it read one from the cluster.
+  const period = dispatcher?.HeartbeatPeriod;
+  const heartbeatMs = period === undefined ? currentMs : toMilliseconds(period);
+  if (heartbeatMs < HEARTBEAT_MS_MIN || heartbeatMs > HEARTBEAT_MS_MAX) {
+    const range = `from ${HEARTBEAT_MS_MIN}ms to ${HEARTBEAT_MS_MAX / 60_000}m`;
+    return invalidArgument(
+      `HeartbeatPeriod is out of range: --dispatcher-heartbeat must be ${range}`,
+    );
+  }
+  return ok(heartbeatMs);
 }
 
 function readSnapshotSettings(

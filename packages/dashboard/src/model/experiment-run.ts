@@ -263,10 +263,10 @@ const CONDITIONS: Readonly<
     // The tasks of a global service cannot run elsewhere.
     const movable = Object.values(services).filter(({ mode }) => mode !== "global");
     const names = new Set(movable.map(({ name }) => name));
-    const isLeft = Object.values(tasks).some((task) => {
+    const hasTaskOnNode = Object.values(tasks).some((task) => {
       return task.node === subject && names.has(task.service);
     });
-    return !isLeft && movable.every(({ running, desired }) => running >= desired);
+    return !hasTaskOnNode && movable.every(({ running, desired }) => running >= desired);
   },
   "it stepped down": ({ managers }, { subject = "" }) => {
     const role = managers[subject]?.role;

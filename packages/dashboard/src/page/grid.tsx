@@ -51,9 +51,11 @@ function getForm(width: number, isShort: boolean): GridForm {
   return isShort ? "short" : "detailed";
 }
 
-export function ClusterGrid() {
-  const { ref, size } = useElementSize();
-  const tables = shownTables.value;
+/** Divides the element among the labels, the tasks and the request rates. */
+function measureGrid(
+  size: { readonly width: number; readonly height: number } | undefined,
+  tables: ClusterTables | undefined,
+) {
   const width = size?.width ?? 0;
   const narrow = PHONE.matches;
   const height = narrow ? NARROW_HEIGHT : (size?.height ?? 0);
@@ -61,7 +63,14 @@ export function ClusterGrid() {
   const form = getForm(width, isShort);
   const [left, ratesWidth] = MARGINS[form];
   const right = isReplay.value ? 0 : ratesWidth;
-  const viewport = { width: width - left - right, height, narrow };
+  return { width, form, left, right, viewport: { width: width - left - right, height, narrow } };
+}
+
+export function ClusterGrid() {
+  const { ref, size } = useElementSize();
+  const tables = shownTables.value;
+  const { width, form, left, right, viewport } = measureGrid(size, tables);
+  const { narrow } = viewport;
   const last = useRef<GridLayout | undefined>(undefined);
   const layout =
     tables === undefined || width === 0 ? undefined : layoutGrid(tables, viewport, last.current);

@@ -75,7 +75,7 @@ interface OpenSegment {
   /** A write at `end` hit a full disk. The next write must retry that batch here. */
   isBegun: boolean;
   /** The first write to the next segment failed. Nothing more may be written to this segment. */
-  isLeft: boolean;
+  refusesWrites: boolean;
 }
 
 /** A salt is a segment's random id. It is never zero, so zeros are never mistaken for a record. */
@@ -151,7 +151,7 @@ export class SegmentLog {
     const { sequence, salt } = this.#tail;
     files.open(formatWalSegmentName(sequence), "read-write-synced", (error, file) => {
       if (error !== undefined) return done(error, sequence);
-      this.#segment = { file, sequence, salt, prepared, end, isBegun: false, isLeft: false };
+      this.#segment = { file, sequence, salt, prepared, end, isBegun: false, refusesWrites: false };
 
       if (spareBytes < segmentBytes) return this.append(batch, done);
       this.#spare.adopt(sequence + 1, (failed) => {
@@ -163,9 +163,9 @@ export class SegmentLog {
 
   #fits(segment: OpenSegment, bytes: number): boolean {
     const end = segment.end + bytes;
-    if (segment.isBegun || (end <= segment.prepared && !segment.isLeft)) return true;
+    if (segment.isBegun || (end <= segment.prepared && !segment.refusesWrites)) return true;
     // The segment created at opening is not zero-filled. It may grow until the spare is ready.
-    return !segment.isLeft && end <= this.#options.segmentBytes && !this.#spare.ready;
+    return !segment.refusesWrites && end <= this.#options.segmentBytes && !this.#spare.ready;
   }
 
   #rotate(old: OpenSegment, batch: WalBatch, done: Appended): void {
@@ -174,7 +174,7 @@ export class SegmentLog {
       if (error !== undefined) return done(error, sequence);
       const segment = this.#newSegment(file, this.#options.segmentBytes);
       this.#write(segment, batch, (failed) => {
-        old.isLeft = failed !== undefined;
+        old.refusesWrites = failed !== undefined;
         // All acknowledged data in the file is durable, so an error on close does not matter.
         const left = failed === undefined ? old.file : file;
         left.close(() => done(failed, sequence));
@@ -191,7 +191,7 @@ export class SegmentLog {
       prepared,
       end: 0,
       isBegun: false,
-      isLeft: false,
+      refusesWrites: false,
     };
   }
 

@@ -265,18 +265,10 @@ function buildEnvironment(
     env.set("SKEIN_DNS", defaults.dns);
     if (defaults.relay && !hasOwnNetwork(defaults)) env.set("SKEIN_RELAY", defaults.relay);
   }
-  const hostname = expandTemplate(assignment.spec.process.hostname ?? "", assignment);
-  if (!hostname.ok) return fail(`expanding hostname failed: ${hostname.error}`);
-  if (hostname.value !== "") env.set("HOSTNAME", hostname.value);
-  for (const line of assignment.spec.process.env) {
-    // Only services have templates.
-    const expanded = assignment.serviceId === "" ? ok(line) : expandTemplate(line, assignment);
-    if (!expanded.ok) return fail(`expanding env failed: ${expanded.error}`);
-    const equals = expanded.value.indexOf("=");
-    // Docker: a name alone removes the variable.
-    if (equals < 0) env.delete(expanded.value);
-    else env.set(expanded.value.slice(0, equals), expanded.value.slice(equals + 1));
-  }
+
+  const applied = applySpecVariables(env, assignment);
+  if (!applied.ok) return applied;
+
   // The user cannot override these. The engine uses them to find processes that left their group,
   // and `skein down` to find the tasks of a node whose agent is dead.
   env.set("SKEIN_TASK_ID", assignment.taskId);
@@ -292,6 +284,27 @@ function buildEnvironment(
   if (bad !== undefined)
     return fail(`invalid environment variable: ${JSON.stringify(`${bad[0]}=…`)}`);
   return ok(Object.fromEntries(env));
+}
+
+/** Adds the user's host name and variables to `env`. They override Skein's defaults. */
+function applySpecVariables(
+  env: Map<string, string>,
+  assignment: Assignment,
+): Result<undefined, string> {
+  const hostname = expandTemplate(assignment.spec.process.hostname ?? "", assignment);
+  if (!hostname.ok) return fail(`expanding hostname failed: ${hostname.error}`);
+  if (hostname.value !== "") env.set("HOSTNAME", hostname.value);
+
+  for (const line of assignment.spec.process.env) {
+    // Only services have templates.
+    const expanded = assignment.serviceId === "" ? ok(line) : expandTemplate(line, assignment);
+    if (!expanded.ok) return fail(`expanding env failed: ${expanded.error}`);
+    const equals = expanded.value.indexOf("=");
+    // Docker: a name alone removes the variable.
+    if (equals < 0) env.delete(expanded.value);
+    else env.set(expanded.value.slice(0, equals), expanded.value.slice(equals + 1));
+  }
+  return ok(undefined);
 }
 
 function skeinVariables(

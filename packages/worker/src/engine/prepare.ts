@@ -96,37 +96,15 @@ async function prepareProcess(
   const onHost = needsMountNamespace(deps, spec) ? undefined : await resolveProgram(searchSpec);
   if (onHost?.ok === false) return onHost;
 
-  const user = spec.user === undefined ? undefined : await resolveHostUser(spec.user);
-  if (user?.ok === false) return user;
-  const rights = await buildSetprivCommand(spec, user?.value);
-  if (!rights.ok) return rights;
-  const credentials = { user: user?.value, rights: rights.value };
-
-  const targets = (spec.mounts ?? []).map(({ target }) => target);
-  const covered = onHost === undefined ? [...deps.hidden(), ...targets] : [];
-  const shared = findSharedFiles(spec);
-  if (shared !== undefined && user) {
-    await admitToBundle(deps, shared, user.value);
-    covered.push(shared);
-  }
-  const check = { spec, ...credentials, program: onHost?.value.program, covered };
-  const denied = await checkTaskAccess(check);
-  if (denied !== undefined) return fail(denied);
+  const credentials = await admitTaskUser(deps, spec, onHost?.value.program);
+  if (!credentials.ok) return credentials;
 
   const taskDirectory = await createTaskDirectory(deps, spec);
-  const owner = user?.value ?? { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
-  if (spec.home !== undefined) await deps.files.createHome(spec.taskId, spec.home, owner);
-  const input = await createTaskStdin(deps, spec, owner);
-  if (!input.ok) return input;
-  const written = await deps.secrets.write(spec, owner);
+  const owner = credentials.value.user ?? getOwnUser();
+  const written = await writeTaskFiles(deps, spec, owner);
   if (!written.ok) return written;
 
-  const { files: _written, ...rest } = spec;
-  const dotenv = await loadDotenv(spec);
-  if (spec.dotenv !== undefined) await deps.files.writeDotenv(spec.taskId, dotenv);
-  const env = { ...spec.env, ...dotenv, ...written.value?.env };
-  const finalSpec = { ...rest, ...input.value, env };
-  const prepared = { kind: "prepared", spec: finalSpec, ...credentials } as const;
+  const prepared = { kind: "prepared", spec: written.value.spec, ...credentials.value } as const;
   const finish = (task: PreparedTask): Result<PreparedTask, string> =>
     ok(spec.terminal === true ? wrapInTerminal(task) : task);
 
@@ -138,11 +116,68 @@ async function prepareProcess(
     return found.ok ? finish({ ...prepared, program: found.value, namespaces: undefined }) : found;
   }
 
-  const mounts = [...keepOwnFiles(spec, taskDirectory), ...(written.value?.mounts ?? [])];
+  const mounts = [...keepOwnFiles(spec, taskDirectory), ...written.value.mounts];
   const created = await createNamespaces(deps, startSpec, mounts, owner);
   if (!created.ok) return created;
   const program = { program: created.value.program, directory: copy ?? directory };
   return finish({ ...prepared, program, namespaces: created.value });
+}
+
+function getOwnUser(): FileOwner {
+  return { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+}
+
+/**
+ * Finds the task's user, opens the bundle to it, and checks that it can reach the task's files.
+ * `program` is undefined for a task with a mount namespace, where it is found later.
+ */
+async function admitTaskUser(
+  deps: PrepareTaskDeps,
+  spec: RunSpec,
+  program: string | undefined,
+): Promise<Result<Pick<PreparedTask, "user" | "rights">, string>> {
+  const user = spec.user === undefined ? undefined : await resolveHostUser(spec.user);
+  if (user?.ok === false) return user;
+  const rights = await buildSetprivCommand(spec, user?.value);
+  if (!rights.ok) return rights;
+  const credentials = { user: user?.value, rights: rights.value };
+
+  const targets = (spec.mounts ?? []).map(({ target }) => target);
+  const covered = program === undefined ? [...deps.hidden(), ...targets] : [];
+  const shared = findSharedFiles(spec);
+  if (shared !== undefined && user) {
+    await admitToBundle(deps, shared, user.value);
+    covered.push(shared);
+  }
+  const denied = await checkTaskAccess({ spec, ...credentials, program, covered });
+  return denied === undefined ? ok(credentials) : fail(denied);
+}
+
+interface WrittenTask {
+  /** With the task's input and all its variables. */
+  readonly spec: PreparedTask["spec"];
+  /** Of its secrets and configs. */
+  readonly mounts: readonly TaskMount[];
+}
+
+/** Creates the task's home, its input, its secrets and configs, and its copy of `.env`. */
+async function writeTaskFiles(
+  deps: PrepareTaskDeps,
+  spec: RunSpec,
+  owner: FileOwner,
+): Promise<Result<WrittenTask, string>> {
+  if (spec.home !== undefined) await deps.files.createHome(spec.taskId, spec.home, owner);
+  const input = await createTaskStdin(deps, spec, owner);
+  if (!input.ok) return input;
+  const secrets = await deps.secrets.write(spec, owner);
+  if (!secrets.ok) return secrets;
+
+  const dotenv = await loadDotenv(spec);
+  if (spec.dotenv !== undefined) await deps.files.writeDotenv(spec.taskId, dotenv);
+
+  const { files: _written, ...rest } = spec;
+  const env = { ...spec.env, ...dotenv, ...secrets.value?.env };
+  return ok({ spec: { ...rest, ...input.value, env }, mounts: secrets.value?.mounts ?? [] });
 }
 
 /** The working directory stays visible anyway. It may link into these, which may be hidden. */

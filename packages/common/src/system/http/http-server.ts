@@ -177,10 +177,10 @@ function createHttpServer(options: Pick<UnixServerOptions, "handler" | "onUpgrad
 /** Puts an upgrade's body back into `head`. Node.js 26 and later move it to the request. */
 function restoreUpgradeBody(onUpgrade: OnUpgrade): OnUpgrade {
   return (request, socket, head) => {
-    const isLeft = request.complete && request.readableLength === 0;
+    const isBodyInHead = request.complete && request.readableLength === 0;
     const declared = Number(request.headers["content-length"]);
     // A body with no declared length, or too large a length, is rejected from its headers.
-    if (isLeft || !(declared <= EXEC_BODY_BYTES_MAX)) return onUpgrade(request, socket, head);
+    if (isBodyInHead || !(declared <= EXEC_BODY_BYTES_MAX)) return onUpgrade(request, socket, head);
     socket.on("error", () => socket.destroy());
     void readBody(request, EXEC_BODY_BYTES_MAX).then((body) => {
       if (body.ok) onUpgrade(request, socket, Buffer.concat([body.value, head]));

@@ -100,15 +100,14 @@ async function sendAndRepair<Sent>(
   restic: Restic,
   backup: CheckedBackup<Sent>,
 ): Promise<Checked<Sent>> {
-  const { verifies, readsAll, isRequested } = backup;
+  const { isRequested } = backup;
   const tags = isRequested ? [`requested=${Date.now()}`] : [];
-  const day = Math.floor(Date.now() / DAY_MS);
-  const part = readsAll ? "1/1" : verifies && `${(day % ROTATION_DAYS) + 1}/${ROTATION_DAYS}`;
-  const check = part ? ["check", "--read-data-subset", part] : ["check"];
+  const subset = chooseSubsetToRead(backup);
+  const check = subset === undefined ? ["check"] : ["check", "--read-data-subset", subset];
 
   const first = backup.send(tags, false);
   const succeeded = await first.catch(ignoreResticError("damaged"));
-  const isRoutine = succeeded && !part && !isRequested;
+  const isRoutine = succeeded && subset === undefined && !isRequested;
   if (isRoutine && (await checkPacks(restic).catch(ignoreResticError("damaged")))) {
     return { sent: succeeded, isIntact: false };
   }
@@ -119,6 +118,14 @@ async function sendAndRepair<Sent>(
   backup.onLoss(DAMAGED);
   if (backup.checksOnly) throw damage;
   return repair(restic, backup, tags);
+}
+
+/** The part of the data that the check reads, in restic's form. Each day has another part. */
+function chooseSubsetToRead({ readsAll, verifies }: CheckedBackup<unknown>): string | undefined {
+  if (readsAll) return "1/1";
+  if (!verifies) return undefined;
+  const day = Math.floor(Date.now() / DAY_MS);
+  return `${(day % ROTATION_DAYS) + 1}/${ROTATION_DAYS}`;
 }
 
 /** A suspect snapshot fails the next full check, which leads here again. */
@@ -134,7 +141,8 @@ async function repair<Sent>(
 
   const isIntact = corrupt === 0 && !(await findDamage(restic, ["check"]));
   const { lost = [], suspect = [] } = isIntact ? {} : await triageSnapshots(restic, corrupt > 0);
-  const loss = `lost ${corrupt + lost.length || "none"} of its snapshots${describeTimes(lost)}`;
+  const lostCount = corrupt + lost.length;
+  const loss = `lost ${lostCount === 0 ? "none" : lostCount} of its snapshots${describeTimes(lost)}`;
   const doubt = `. A later day's check may give up ${suspect.length}${describeTimes(suspect)}`;
   backup.onLoss(`${DAMAGED}, and ${loss}${suspect.length > 0 ? doubt : ""}`);
 

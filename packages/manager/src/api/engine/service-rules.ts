@@ -44,26 +44,31 @@ type Invalid = Checked<never> | undefined;
 export function validateServiceSpec(spec: EngineServiceSpec, verb: string): Invalid {
   const task = spec.TaskTemplate ?? {};
   const what = `Cannot ${verb} service ${spec.Name}`;
-  return (
-    validateServiceLabels(spec, what) ??
-    validateServiceMode(spec, what) ??
-    validateRuntime(task) ??
-    validateRestart(task) ??
-    validateUpdate(spec.UpdateConfig, "update") ??
-    validateUpdate(spec.RollbackConfig, "rollback") ??
-    validateEndpointMode(spec) ??
-    validateName(spec.Name ?? "") ??
-    validateResources(task) ??
-    validateConstraints(task) ??
-    validatePorts(spec.EndpointSpec?.Ports ?? []) ??
-    validateContainer(task.ContainerSpec ?? {}, what) ??
-    validatePids(task) ??
-    validateGeneric(task, what) ??
-    validateBlueGreen(spec, what) ??
-    validateSingleton(spec, what) ??
-    validateHealthcheck(task.ContainerSpec?.Healthcheck) ??
-    validateFieldSizes(serviceSpecShape, spec, what)
-  );
+  const checks: readonly (() => Invalid)[] = [
+    () => validateServiceLabels(spec, what),
+    () => validateServiceMode(spec, what),
+    () => validateRuntime(task),
+    () => validateRestart(task),
+    () => validateUpdate(spec.UpdateConfig, "update"),
+    () => validateUpdate(spec.RollbackConfig, "rollback"),
+    () => validateEndpointMode(spec),
+    () => validateName(spec.Name ?? ""),
+    () => validateResources(task),
+    () => validateConstraints(task),
+    () => validatePorts(spec.EndpointSpec?.Ports ?? []),
+    () => validateContainer(task.ContainerSpec ?? {}, what),
+    () => validatePids(task),
+    () => validateGeneric(task, what),
+    () => validateBlueGreen(spec, what),
+    () => validateSingleton(spec, what),
+    () => validateHealthcheck(task.ContainerSpec?.Healthcheck),
+    () => validateFieldSizes(serviceSpecShape, spec, what),
+  ];
+  for (const check of checks) {
+    const error = check();
+    if (error !== undefined) return error;
+  }
+  return undefined;
 }
 
 function validateRuntime(task: EngineTaskSpec): Invalid {

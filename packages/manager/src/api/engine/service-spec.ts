@@ -101,19 +101,9 @@ export function readServiceSpec(
   const decoded = decodeGoStruct(serviceSpecShape, body);
   if (!decoded.ok) return badRequest(decoded.error);
   const engine = normalizeServiceSpec(decoded.value.value, context);
-  const error = validateServiceSpec(engine, context.verb);
+  const error = findSpecError(engine, context.verb);
   if (error !== undefined) return error;
-  const container = engine.TaskTemplate?.ContainerSpec ?? {};
-  const invalid =
-    validateTaskFiles(container) ??
-    validateTemplates(container) ??
-    validateMountSettings(expandSampleMounts(container)) ??
-    validatePrivileges(container);
-  if (invalid !== undefined) return invalidArgument(invalid);
-  const missing = findUnsupportedFeature(engine);
-  if (missing !== undefined) {
-    return unsupported(`Cannot ${context.verb} service ${engine.Name}: ${missing}`);
-  }
+
   const mounted = pinMountedBundles(engine, context.bundle);
   const pinned = mounted.ok ? pinVersion(mounted.value, context) : mounted;
   if (!pinned.ok) return pinned;
@@ -136,6 +126,26 @@ export function readServiceSpec(
   warnings.push(...listDockerMountWarnings(spec.value.name, spec.value.task.process.mounts ?? []));
   warnings.push(...listEngineLabelWarnings(spec.value.name, spec.value.task.constraints));
   return ok({ spec: spec.value, warnings });
+}
+
+/** The checks that need nothing but the spec. What is invalid comes before what is missing. */
+function findSpecError(engine: EngineServiceSpec, verb: string): Checked<never> | undefined {
+  const error = validateServiceSpec(engine, verb);
+  if (error !== undefined) return error;
+
+  const container = engine.TaskTemplate?.ContainerSpec ?? {};
+  const invalid =
+    validateTaskFiles(container) ??
+    validateTemplates(container) ??
+    validateMountSettings(expandSampleMounts(container)) ??
+    validatePrivileges(container);
+  if (invalid !== undefined) return invalidArgument(invalid);
+
+  const missing = findUnsupportedFeature(engine);
+  if (missing !== undefined) {
+    return unsupported(`Cannot ${verb} service ${engine.Name}: ${missing}`);
+  }
+  return undefined;
 }
 
 /**

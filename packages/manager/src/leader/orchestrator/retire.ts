@@ -23,6 +23,7 @@ import {
   isServingOrBusy,
   isTaskWanted,
   listSlotStates,
+  type SlotState,
 } from "./slot-state.ts";
 import { isOnTrial } from "./trial.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
@@ -44,25 +45,41 @@ function decideService({ view, now }: ControllerContext, service: Service): Cont
   const items: SetDesiredStateItem[] = [];
   let again: StoreTime | undefined;
   if (!hasWantedPrevious(view, service)) return { commands: [] };
-  for (const { slot, task, others } of listSlotStates(view, service)) {
-    for (const other of others()) {
+  for (const state of listSlotStates(view, service)) {
+    const { task } = state;
+    for (const other of state.others()) {
       if (!isTaskWanted(other) || other.fallback === true) continue;
-      const serves = other.status.state === "running";
-      const startsFirst = isStartFirst(service, other, task);
-      if (serves && startsFirst && !canReplacePredecessor(view, task)) continue;
-      // The task of a trial that this one has replaced is no version to compare with or return to.
-      const isBetween = isOnTrial(service, task) && others().some((row) => isOlder(row, other));
-      const stays = serves && !(startsFirst && isBetween);
-      const isCompared = startsFirst && isTrialOpen(service.trial) && !isOnDrained(view, other);
-      if (stays && isCompared) continue;
-      if (stays && hasTraffic(view, service, other)) continue;
-      const until = stays ? staysUntil(view, service, { slot, task, other }) : undefined;
-      if (until !== undefined && until > now) again = earlierDeadline(again, until);
+      const end = decideEnd(view, service, state, other);
+      if (end === "not yet known") continue;
+      if (end !== "now" && end > now) again = earlierDeadline(again, end);
       else items.push(...buildShutdownItems(other, stopReason(service, other, task)));
     }
   }
   const commands = batchCommands(items, (batch) => ({ kind: "set-desired", items: batch }));
   return again === undefined ? { commands } : { commands, again };
+}
+
+/** When to stop a wanted task that is not the slot's current one. The first case decides. */
+function decideEnd(
+  view: ClusterView,
+  service: Service,
+  { slot, task, others }: SlotState,
+  other: Task,
+): StoreTime | "now" | "not yet known" {
+  if (other.status.state !== "running") return "now";
+
+  if (isStartFirst(service, other, task)) {
+    if (!canReplacePredecessor(view, task)) return "not yet known";
+    // The task of a trial that this one has replaced is no version to compare with or return to.
+    const isBetweenVersions =
+      isOnTrial(service, task) && others().some((row) => isOlder(row, other));
+    if (isBetweenVersions) return "now";
+    const isComparedInTrial = isTrialOpen(service.trial) && !isOnDrained(view, other);
+    if (isComparedInTrial) return "not yet known";
+  }
+
+  if (hasTraffic(view, service, other)) return "not yet known";
+  return staysUntil(view, service, { slot, task, other }) ?? "now";
 }
 
 function isOlder(task: Task, than: Task): boolean {

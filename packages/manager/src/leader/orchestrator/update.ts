@@ -170,6 +170,29 @@ function buildStartStatus(service: Service): UpdateStatus {
     : { ...start, state: "updating", message: "update in progress" };
 }
 
+/** The slots that count against `parallelism`, and when the next wait or delay of a slot ends. */
+function countBusySlots(
+  slots: readonly SlotProgress[],
+  delayMs: number,
+  now: StoreTime,
+): { readonly busy: number; readonly changesAt: StoreTime | undefined } {
+  let busy = 0;
+  let changesAt: StoreTime | undefined;
+  for (const { state, phase } of slots) {
+    if (phase.kind === "waiting") changesAt = earlierDeadline(changesAt, phase.until);
+    // A slot's first task is not an update, so scaling up does not count against `parallelism`.
+    if (state.slot.generation <= 1 && phase.kind !== "stale") continue;
+    if (phase.kind === "waiting" || phase.kind === "moving") busy += 1;
+    if (phase.kind !== "settled" || delayMs === 0) continue;
+
+    const delayEnd = storeTime(phase.since + delayMs);
+    if (delayEnd <= now) continue;
+    busy += 1;
+    changesAt = earlierDeadline(changesAt, delayEnd);
+  }
+  return { busy, changesAt };
+}
+
 /** Replaces as many stale slots as `parallelism` leaves room for (O9), up to `limit`. */
 function replaceStale(
   context: ControllerContext,
@@ -178,26 +201,14 @@ function replaceStale(
   limit = slots.length,
 ): ControllerDecision {
   const { parallelism, delayMs, order } = getUpdateConfig(service);
-  let busy = 0;
-  let again: StoreTime | undefined;
-  for (const { state, phase } of slots) {
-    if (phase.kind === "waiting") again = earlierDeadline(again, phase.until);
-    // A slot's first task is not an update, so scaling up does not count against `parallelism`.
-    if (state.slot.generation <= 1 && phase.kind !== "stale") continue;
-    if (phase.kind === "waiting" || phase.kind === "moving") busy += 1;
-    if (phase.kind !== "settled" || delayMs === 0) continue;
-    const delayEnd = storeTime(phase.since + delayMs);
-    if (delayEnd <= context.now) continue;
-    busy += 1;
-    again = earlierDeadline(again, delayEnd);
-  }
+  const { busy, changesAt } = countBusySlots(slots, delayMs, context.now);
   const stale = slots.filter(({ phase }) => phase.kind === "stale").map(({ state }) => state);
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
   const margin = findMajorityMargin(context.view, service, context.now);
   const room = { limit: Math.min(free, limit), margin };
   const { states, stuck } = selectReplaceable(context, service, stale, room);
-  again = earlierDeadline(earlierDeadline(again, stuck?.again), margin?.again);
+  const again = earlierDeadline(earlierDeadline(changesAt, stuck?.again), margin?.again);
 
   const isIdle = states.length === 0 && busy === 0;
   if (isIdle && stuck !== undefined && stuck.again === undefined) {

@@ -100,9 +100,9 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   const isBare = rollback && to === undefined && isSpecVersionCurrent(version, service);
   const earlier = isBare ? findServiceRollback(backend.view, service) : undefined;
   const object = `service ${service.spec.name}`;
-  const isWary = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
+  const refusesUndo = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
   if (earlier === "running") return updatedReply({ warnings: [describeJoin(object)], skipped: [] });
-  if (earlier === "finished" && isWary) orThrow(refuseUndo(object));
+  if (earlier === "finished" && refusesUndo) orThrow(refuseUndo(object));
 
   if (!update.command.rollback) orThrow(validatePortsStayPrivate(service, update.command.spec));
   countUnknown(backend, update.warnings);

@@ -70,9 +70,9 @@ const stackRollback = linearizable(async (backend, request) => {
   const stack = findStack(backend.view, request.subject);
   if (stack === undefined) return orThrow(notFound(request.subject));
   const to = getParameter(request, "to");
-  const isWary = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
+  const refusesUndo = orThrow(parseBoolParameter("no-undo", getParameter(request, "no-undo")));
   const isRetry = backend.findResult(request.requestId)?.ok === true;
-  if (isWary && !isRetry && to === undefined && findStackRollback(stack) === "finished") {
+  if (refusesUndo && !isRetry && to === undefined && findStackRollback(stack) === "finished") {
     orThrow(refuseUndo(`stack ${stack.name}`));
   }
   const stackRequest = orThrow(buildRollbackRequest(stack, to));
