@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { standaloneNodeId } from "@skein/common/api/standalone-id";
 import { resolveBundleDirectory } from "@skein/common/system/bundle/cache-directory";
 import { expect } from "chai";
-import { until } from "../support/wait.ts";
 import { BoxMachine } from "./support/box-machine.ts";
 
 function makeZero(path: string): void {
@@ -79,17 +78,16 @@ describe("device nodes on a node of root", function () {
     const files = join(directory, "containers/tasks", task, "container");
     expect(await box.ok("exec old sh -c", script)).to.equal("/zero\n/dev/zero\n");
 
-    await box.machine.kill();
-    fs.rmSync(join(cache, "configs/.no-devices"), { force: true });
-    await box.machine.start();
-    await until(30_000, "the running container opens only its own device", async () => {
-      return (await box.ok("exec old sh -c", script)) === "/dev/zero\n";
-    });
-
+    // Such a release is stopped with its containers for the upgrade.
     await box.ok("stop old");
+    await box.machine.kill();
+    fs.rmSync(join(directory, "repaired"));
     makeZero(join(files, "upper/made"));
+    await box.machine.start();
     await box.ok("start old");
-    expect(await box.ok("exec old sh -c", readable("/made", "/zero"))).to.equal("");
+    expect(await box.ok("exec old sh -c", `${script}; ${readable("/made")}`)).to.equal(
+      "/dev/zero\n",
+    );
   });
 });
 

@@ -46,6 +46,7 @@ describe("the files of images on a node of root", function () {
     const modes = () => box.ok("exec --user 1000 kept stat -c", "%a %u", "/data", "/data/id");
     const before = await modes();
     await box.machine.kill();
+    fs.rmSync(join(box.machine.directory, "repaired"));
     fs.chmodSync(join(cache, "layers"), 0o711);
     fs.chmodSync(join(box.machine.directory, "volumes"), 0o755);
     expect(copies().filter(([, runs]) => runs)).to.have.length(2);

@@ -2,7 +2,7 @@
  * When Skein runs as root, a task without a configured user can access its own resources, but none
  * of the node's or another service's.
  */
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
@@ -12,7 +12,7 @@ import { type Headers, pack } from "tar-stream";
 import { whyNotRootless } from "../kernel/rootless.ts";
 import { Machine } from "../support/machine.ts";
 import { taskDirectory } from "../support/task-directory.ts";
-import { eventually, until } from "../support/wait.ts";
+import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 30_000;
 const NOBODY = 65_534;
@@ -138,7 +138,7 @@ describe("a task's own user", function () {
     expect(other).to.match(/ 3$/).and.not.include(user);
   });
 
-  it("is alone in reading its bundle, also one that an earlier release left open", async () => {
+  it("is alone in reading its bundle", async () => {
     const source = join(directory, "bundled");
     mkdirSync(source);
     writeFileSync(join(source, ".env"), "plover");
@@ -161,18 +161,6 @@ describe("a task's own user", function () {
     };
     expectOnlyTasks();
 
-    await machine.kill();
-    // This gives it the mode of a directory without an ACL, and removes the ACL.
-    chmodSync(source, 0o555);
-    rmSync(join(source, ".env"));
-    execFileSync("cp", ["-rT", "--preserve=mode", source, path]);
-    expect(canRead(NOBODY, 0)).to.equal(true);
-    await machine.start();
-    await eventually(DEADLINE_MS, "the bundle is closed", async () => expectOnlyTasks());
-
-    await until(DEADLINE_MS, "a manager", async () => {
-      return (await machine.request("GET /services")).status === 200;
-    });
     await run("switches", { User: "root:1234" });
     expect(canRead(1234)).to.equal(true);
     const body = { User: "4321", Cmd: ["cat", ".env"], AttachStdout: true };

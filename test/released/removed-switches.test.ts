@@ -124,4 +124,31 @@ describe("an upgrade of a server that uses a removed switch", function () {
     await restartWorker();
     expect(machine.log).to.match(new RegExp(`an option is ignored.*${OPTION} was removed`));
   });
+
+  it("can go back, with the state directory that this checkout has repaired", async () => {
+    expect(readFileSync(`${machine.prefix}/data/repaired`, "utf8")).to.equal("1\n");
+    expect(await machine.sh(`${skein} upgrade --rollback`)).to.include("to 0.16.0");
+    await waitForLeader();
+    expect(await readTask()).to.equal(task);
+  });
+
+  it("installs over a stopped node without such an option, or names the step", async () => {
+    const stopped = new InstalledMachine(2);
+    const [places] = stopped.flags.split(" -- ");
+    const install = (root: string) => `${root}/packages/cli/bin/skein install ${places}`;
+    try {
+      await stopped.sh(`${install(built.root)} -- ${OPTION} --name a`);
+      expect(await stopped.sh(install(CHECKOUT))).to.include(`Dropped the worker option ${OPTION}`);
+      expect(stopped.installation.settings()?.options).to.deep.equal(["--name", "a"]);
+
+      await stopped.sh(`${install(built.root)} -- --bypass-host-firewall`);
+      // Only for root did it have an effect.
+      const isRoot = process.getuid?.() === 0;
+      if (isRoot) expect(await stopped.shFails(install(CHECKOUT))).to.include(": -- --keep-tasks");
+      await stopped.sh(`${install(CHECKOUT)} ${isRoot ? "-- --keep-tasks" : ""}`);
+      expect(stopped.installation.settings()?.options).to.not.include("--bypass-host-firewall");
+    } finally {
+      await stopped.remove();
+    }
+  });
 });

@@ -44,11 +44,11 @@ import {
 import { isRefusedCopy, markRefusedCopy } from "./node/machine-record.ts";
 import { removeClusterState } from "./node/membership.ts";
 import { claimIdentity } from "./node/own-identity.ts";
-import { restrictPrivateDirectories } from "./node/private-directories.ts";
 import { explainRefusal } from "./node/refused-copy.ts";
 import { type RunningNode, startNode, stopNode } from "./node/running-node.ts";
 import { SocketHolder } from "./node/socket-holder.ts";
 import { StandaloneEngine } from "./node/standalone-engine.ts";
+import { repairStateDirectory } from "./node/state-repairs.ts";
 import { stopAddressBoundTasks } from "./node/stranded-tasks.ts";
 import type { PendingSwarmRequest, WaitForClusterOptions } from "./node/wait-for-cluster.ts";
 import { waitForCluster } from "./node/wait-for-cluster.ts";
@@ -89,7 +89,8 @@ async function main(): Promise<void> {
   containBugs();
   const { name, apiSocket } = readWorkerOptions(stateDir);
   const startLog = createJsonLog({ node: name, role: "worker", level: "info" });
-  restrictPrivateDirectories(stateDir, startLog);
+  // A failure is reported by the task or the build that waits for it.
+  void repairStateDirectory(stateDir, startLog);
   yieldToTasks(stateDir);
   for (const name of [".", "build"]) void resumeRemovals(join(stateDir, name), startLog);
   void removeResticSessions(join(stateDir, "restic"), startLog);

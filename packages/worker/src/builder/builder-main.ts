@@ -10,7 +10,6 @@ import { type Dockerfile, parseDockerfile } from "@skein/common/dockerfile/docke
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { UPLOADED_DOCKERFILE_NAME } from "@skein/common/dockerfile/request";
 import type { Result } from "@skein/common/result";
-import { removeDeviceNodesOnce } from "../images/device-nodes.ts";
 import { extractTar } from "./archives.ts";
 import { readContainerLayer } from "./container-layer.ts";
 import { syncContextFiles } from "./context-files.ts";
@@ -46,7 +45,6 @@ async function callWorker<T>(request: MessageFromBuilder): Promise<T> {
 async function runJob(job: BuilderJob): Promise<BuilderResult> {
   if (job.kind === "prune") return pruneBuildCache(job.directory, job.keepBytes, job.keepSinceMs);
   const cache = new BuildCache(job.directory);
-  await removeDeviceNodesOnce(join(job.directory, "layers"), join(job.directory, ".no-devices"));
   const workspace = new BuildWorkspace(join(job.directory, "work"));
   try {
     if (job.kind === "container") return await readContainerLayer(job, workspace, cache);

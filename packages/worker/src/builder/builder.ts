@@ -40,6 +40,8 @@ export interface ImageBuilderDeps {
   /** The URL of the worker's program. The builder's program is in the same directory. */
   readonly entry: string;
   readonly log: Log;
+  /** Resolves when the cache that an old release has left is safe to use. */
+  readonly awaitRepairs?: () => Promise<void>;
 }
 
 /** A build request in progress. */
@@ -265,6 +267,7 @@ export class ImageBuilder {
     return QUEUE.run("shared", async () => {
       const start = markStart();
       try {
+        await this.#deps.awaitRepairs?.();
         await this.#checkDisk(stop);
         JOB_STARTS.add(start);
         void this.#watchDisk(stop, () => JOB_STARTS.has(start));

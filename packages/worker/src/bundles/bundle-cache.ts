@@ -11,18 +11,7 @@
  *       through the closed directory above.
  */
 import { randomUUID } from "node:crypto";
-import {
-  chmodSync,
-  existsSync,
-  promises as fs,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  symlinkSync,
-} from "node:fs";
+import { existsSync, promises as fs, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import type { WritePriority } from "@skein/common/disk-policy";
@@ -38,9 +27,7 @@ import { unpackBundleArchive } from "@skein/common/system/bundle/unpack";
 import { NoRoomError } from "@skein/common/system/fs/disk-space";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
-import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
-import { CLOSED_BUNDLE_MODE, grantBundleAccess } from "../engine/bundle-access.ts";
-import { BUNDLE_COPY_INFIX } from "../engine/bundle-copy.ts";
+import { CLOSED_BUNDLE_MODE } from "../engine/bundle-access.ts";
 import { MOUNTED_BUNDLES } from "../engine/engine.ts";
 
 /** An unpacked bundle that no task has used for this long is deleted: it can be fetched again. */
@@ -141,46 +128,6 @@ export class BundleCache {
     });
   }
 
-  /**
-   * C3, for the bundles that an earlier release unpacked. Call it before a task is prepared. Mounts
-   * survive the move, and a link keeps their sources valid for the worker. A plain process needs
-   * its path, so a bundle stays if it is a working directory, as it always is of a task's wrapper.
-   * Tasks' copies stay too, and so do the bundles that they link to. A bundle that stays is closed
-   * to all but the users that run from it.
-   */
-  async closeOldBundles(): Promise<void> {
-    if (process.platform !== "linux") return;
-    try {
-      const all = listBundlePaths(this.directory);
-      const copies = all.filter((path) => path.includes(BUNDLE_COPY_INFIX, this.directory.length));
-      const paths = all.filter((path) => isOpenDirectory(path) && !copies.includes(path));
-      if (paths.length === 0) return;
-
-      const processes = readdirSync("/proc").filter(Number).map(readProcess);
-      const grants: Promise<void>[] = [];
-      mkdirSync(this.#mounted, { recursive: true, mode: 0o700 });
-      for (const path of paths) {
-        const uids = listUsersIn(realpathSync(path), processes);
-        if (uids.length > 0 || copies.some((copy) => copy.startsWith(path))) {
-          grants.push(closeBundle(path, uids));
-          continue;
-        }
-
-        const wanted = join(this.#mounted, basename(path));
-        const moved = existsSync(wanted) ? `${wanted}.${randomUUID()}` : wanted;
-        // Only root may move a read-only directory.
-        chmodSync(path, 0o755);
-        renameSync(path, moved);
-        symlinkSync(moved, path);
-      }
-      await Promise.all(grants);
-    } catch (error) {
-      this.#options.log.write("error", "cannot close bundles to other users", {
-        error: String(error),
-      });
-    }
-  }
-
   async #open(
     path: string,
     digest: string,
@@ -188,7 +135,7 @@ export class BundleCache {
     priority?: WritePriority,
   ): Promise<string | undefined> {
     const { directory, log, metrics } = this.#options;
-    // Removes only a link of `closeOldBundles`, which a task's user could not follow.
+    // Removes only a link of node/state-repairs.ts, which a task's user could not follow.
     await fs.unlink(path).catch(() => undefined);
     if (await this.#verify(path, digest)) return undefined;
     if (existsSync(path)) {
@@ -244,46 +191,5 @@ function listBundlePaths(directory: string): readonly string[] {
     return names.map((name) => join(directory, name));
   } catch {
     return [];
-  }
-}
-
-function isOpenDirectory(path: string): boolean {
-  const stats = lstatSync(path);
-  return stats.isDirectory() && (stats.mode & fs.constants.S_IXOTH) !== 0;
-}
-
-async function closeBundle(path: string, uids: readonly number[]): Promise<void> {
-  const others = uids.filter((uid) => uid !== process.getuid?.()).map((uid) => ({ uid, gid: uid }));
-  if (others.length === 0) chmodSync(path, CLOSED_BUNDLE_MODE);
-  else await grantBundleAccess(path, others);
-}
-
-interface HostProcess {
-  readonly pid: string;
-  readonly parent: string | undefined;
-  readonly uid: number;
-  readonly cwd: string;
-}
-
-/** The users of the processes that work in a bundle or its copies, and of their descendants. */
-function listUsersIn(bundle: string, processes: readonly HostProcess[]): readonly number[] {
-  const found = new Set(processes.filter(({ cwd }) => cwd.startsWith(bundle)));
-  for (const { pid } of found) {
-    for (const child of processes) if (child.parent === pid) found.add(child);
-  }
-  return [...found].map(({ uid }) => uid);
-}
-
-function readProcess(pid: string): HostProcess {
-  const status = readProcOrEmpty(`/proc/${pid}/status`);
-  const [, parent, uid = 0] = /^PPid:\t(\d+).*^Uid:\t\d+\t(\d+)/ms.exec(status) ?? [];
-  return { pid, parent, uid: Number(uid), cwd: readWorkingDirectory(pid) };
-}
-
-function readWorkingDirectory(pid: string): string {
-  try {
-    return readlinkSync(`/proc/${pid}/cwd`);
-  } catch {
-    return "";
   }
 }

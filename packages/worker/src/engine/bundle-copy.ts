@@ -13,7 +13,7 @@ import type { RunSpec } from "./engine.ts";
 import type { FileOwner } from "./mounts/secrets.ts";
 
 /** A copy's name is its bundle's, this, and its task's id. */
-export const BUNDLE_COPY_INFIX = ".task-";
+const BUNDLE_COPY_INFIX = ".task-";
 const LINK = "bundle-copy";
 
 /** The bundle or project snapshot that a plain process runs from, if any. */

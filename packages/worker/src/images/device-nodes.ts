@@ -24,10 +24,3 @@ export async function removeDeviceNodes(directory: string): Promise<void> {
     if ((await fs.lstat(path)).rdev !== 0) await fs.unlink(path);
   }
 }
-
-/** For layers that an earlier release unpacked. The file `marker` records that this was done. */
-export async function removeDeviceNodesOnce(directory: string, marker: string): Promise<void> {
-  if (existsSync(marker) || !existsSync(directory)) return;
-  await removeDeviceNodes(directory);
-  await fs.writeFile(marker, "");
-}

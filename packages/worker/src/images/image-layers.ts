@@ -7,7 +7,7 @@
  *   L2. A sweep chooses and renames in one step, and keeps the images that are being opened. So no
  *       layer is deleted between its check and its use.
  *   L3. No other user can reach a layer, whose files have the image's owners and setuid bits.
- *   L4. A layer that `open` returns holds no device node (device-nodes.ts).
+ *   L4. A layer holds no device node (device-nodes.ts). Old ones are repaired before their use.
  *   L5. A layer's notes are written before it is renamed. An image is complete when each layer
  *       with notes has its patch (layer-patch.ts), which is empty if nothing needs correcting.
  */
@@ -34,7 +34,6 @@ import { searchImageIndex } from "@skein/common/system/image/index-search";
 import { mapLayersConcurrently } from "@skein/common/system/image/transfer";
 import { hasSubordinateIds } from "@skein/common/system/process/id-map";
 import { EVICTION_GRACE_MS } from "../limits.ts";
-import { removeDeviceNodesOnce } from "./device-nodes.ts";
 import { type BlobFetcher, LayerBlobCache } from "./layer-blobs.ts";
 import { buildLayerPatch, type LayerNotes, NO_LAYER_NOTES } from "./layer-patch.ts";
 import { orderOverlayLayers } from "./lower-layers.ts";
@@ -46,16 +45,16 @@ const LAYER_SPACE_FACTOR = 4;
 export const UNUSED_LAYER_RETENTION_MS = 10 * 60_000;
 /** Fetches of an image that return a damaged blob, before its task is rejected. */
 const LAYER_TRIES_MAX = 3;
-const LAYERS = "layers";
+export const LAYERS = "layers";
 /** Suffix of layers unpacked with subordinate ids. A user who gains such ids unpacks again. */
 const MAPPED = "-mapped";
 /** Suffix of the file beside a layer that says how it depends on lower layers. */
 const NOTES = ".notes";
 /** The configuration of each image that is unpacked here, under the digest that tasks pin. */
-const CONFIGS = "configs";
+export const CONFIGS = "configs";
 const BLOBS = "blobs";
-/** Marks a cache that keeps L4. It is in `CONFIGS`, where an older release deletes it. */
-const NO_DEVICES = ".no-devices";
+/** Releases up to 0.16.0 put this file in `CONFIGS` of a cache that keeps L4. */
+export const NO_DEVICES = ".no-devices";
 /** The parts of a node's cache that only its worker may enter (L3). */
 export const PRIVATE_CACHE_DIRECTORIES = [LAYERS, CONFIGS, BLOBS];
 
@@ -72,7 +71,6 @@ export class ImageLayerCache {
   readonly #usedAt = new Map<string, number>();
   readonly #holders = new Set<() => Iterable<string>>();
   readonly #opening = new Set<{ readonly digest: string }>();
-  #checked: Promise<void> | undefined;
 
   constructor(directory: string, clock: Pick<Clock, "now">, stores: readonly string[] = []) {
     this.#directory = directory;
@@ -100,7 +98,6 @@ export class ImageLayerCache {
     const opening = { digest };
     this.#opening.add(opening); // L2
     try {
-      await this.#checkOldLayers(); // L4
       const known = await readConfig().catch(() => undefined);
       if (known !== undefined && isUnpacked(this.#directory, known))
         return await listImageLayers(this.#directory, known);
@@ -129,17 +126,6 @@ export class ImageLayerCache {
       if (oldest === undefined) return;
       for (const path of this.#setAside([oldest])) await eviction.remove(path);
     }
-  }
-
-  #checkOldLayers(): Promise<void> {
-    const marker = join(this.#directory, CONFIGS, NO_DEVICES);
-    this.#checked ??= removeDeviceNodesOnce(join(this.#directory, LAYERS), marker).catch(
-      (error) => {
-        this.#checked = undefined;
-        throw error;
-      },
-    );
-    return this.#checked;
   }
 
   /** The images that nothing has used for `idleMs`, the oldest first. */

@@ -40,6 +40,8 @@ export interface NodeImageServiceOptions {
   readonly cacheDirectory: string;
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
+  /** Resolves when the layers that an old release has left are safe to use. */
+  readonly awaitRepairs?: () => Promise<void>;
   /** Absent outside a cluster. `managerSocket` returns undefined unless this node is a manager. */
   readonly cluster?: ArchiveFetchDeps & { readonly managerSocket: () => string | undefined };
 }
@@ -80,7 +82,10 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
     },
     put: async (image) => put(await client(image.isTransient), image),
     usage: async () => (await client()).usage(),
-    unpack: (digest, fetching, priority) => layers.open(digest, fetch, fetching, priority),
+    unpack: async (digest, fetching, priority) => {
+      await options.awaitRepairs?.();
+      return layers.open(digest, fetch, fetching, priority);
+    },
     readConfig: (digest) => readCachedImageConfigBytes(options.cacheDirectory, digest),
     count: () => countLocalImages(stateDir),
     hold: (digests) => layers.hold(digests),

@@ -29,6 +29,7 @@ import type { StandaloneRuntime } from "../standalone/runtime.ts";
 import type { WorkerProcessOptions } from "./membership.ts";
 import { createStandaloneRuntime } from "./open-standalone.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
+import { repairStateDirectory } from "./state-repairs.ts";
 import { buildBaseTaskDefaults, type EngineBase } from "./task-runtime.ts";
 
 export const NOT_IN_SWARM_ERROR: ApiError = {
@@ -120,12 +121,19 @@ async function openParts({ home, entry, log, bug }: Options): Promise<Parts> {
     spawner: new URL("./spawner.mjs", entry),
     startsMax: createTaskStartLimit(stateDir, false),
   };
-  const images = openNodeImageService({ stateDir, cacheDirectory: bundleDir, clock, log });
+  const awaitRepairs = () => repairStateDirectory(stateDir, log);
+  const images = openNodeImageService({
+    stateDir,
+    cacheDirectory: bundleDir,
+    clock,
+    log,
+    awaitRepairs,
+  });
   const defaults = buildBaseTaskDefaults(bundleDir, home.defaultDirectory);
   const standalone = createStandaloneRuntime({ stateDir, config, metrics, base, images }, defaults);
   await standalone.open();
   saveTasksCgroup(standalone.cgroups.cpuDirectory);
-  const builder = new ImageBuilder({ images, stateDir, entry, log });
+  const builder = new ImageBuilder({ images, stateDir, entry, log, awaitRepairs });
   const sources = [...images.listEvictionSources(() => []), ...builder.listEvictionSources()];
   const stopEvicting = setEvictor(new Evictor({ sources, clock, log }).evict);
   const containers = new ContainerApi({

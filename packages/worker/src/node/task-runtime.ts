@@ -43,6 +43,7 @@ import type { NodeContext } from "./context.ts";
 import { findManagerSocket } from "./context.ts";
 import { KeptFileStore } from "./kept-files.ts";
 import { createTaskStartLimit } from "./start-limit.ts";
+import { repairStateDirectory } from "./state-repairs.ts";
 import { resolveAccessibleDirectory, resolveAccessibleProgram } from "./task-access.ts";
 
 /** The only environment variables that tasks inherit from the agent. */
@@ -131,14 +132,21 @@ export function openContent(
   const directory = resolveBundleDirectory(stateDir, config.nodeId);
   const common = { clock, log, metrics };
   const bundles = new BundleCache({ directory, network, managers, ...common });
-  void bundles.closeOldBundles();
   // The parent has the trash of a whole cache.
   for (const name of ["..", ".", MOUNTED_BUNDLES, "homes"])
     void resumeRemovals(join(directory, name), log);
   const cluster = { network, managers, managerSocket: () => findManagerSocket(stateDir) };
-  const images = openNodeImageService({ stateDir, cacheDirectory: directory, cluster, ...common });
+  const awaitRepairs = () => repairStateDirectory(stateDir, log);
+  const images = openNodeImageService({
+    stateDir,
+    cacheDirectory: directory,
+    cluster,
+    awaitRepairs,
+    ...common,
+  });
   const fetcher = new ContentFetcher(bundles, images);
-  return { bundles, images, fetcher, builder: new ImageBuilder({ images, stateDir, entry, log }) };
+  const builder = new ImageBuilder({ images, stateDir, entry, log, awaitRepairs });
+  return { bundles, images, fetcher, builder };
 }
 
 function openKeptFiles(directory: string, secrets: SecretFiles, log: JsonLog) {

@@ -71,7 +71,7 @@ export function formatLabelFault({ problem, remedy }: LabelFault): string {
 function explainRemoved(text: string): readonly LabelFault[] {
   return listRemovedSwitches({ clusterLabels: { [REMOVED_RENEWAL_LABEL]: text } }).map(
     ({ name }) => ({
-      problem: `${name} was removed in 0.17.0, so certificates are renewed when the authority suggests`,
+      problem: `${name} was removed in 0.17.0, so the authority says when to renew`,
       remedy: "To delete the setting, run: skein swarm update",
     }),
   );
