@@ -140,8 +140,10 @@ const ONLY_LONG = [
   "test/production/full-disk.test.ts", // test/failures/disk-full.test.ts
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
-  "test/released/backups.test.ts", // test/machines/disaster.test.ts
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
+  "test/released/floor-password.test.ts", // test/released/floor.test.ts
+  "test/released/floor-servers.test.ts", // floor.test.ts and stored-data.test.ts beside it
+  "test/released/standbys.test.ts", // test/released/stored-data.test.ts
   "test/released/trial.test.ts", // test/released/mixed-cluster.test.ts, and test/cli/trial.test.ts
 ];
 
@@ -352,15 +354,6 @@ const LONG: readonly Definition[] = [
       SKEIN_VOLUME_SEEDS: "60",
       SKEIN_SET_SEEDS: "30",
     },
-  },
-  {
-    name: "older upgrades",
-    ...REAL,
-    // One upgrade needs most of two cores. A starved node misses heartbeats and handshakes.
-    exclusive: true,
-    mocha: ["test/released/mixed-cluster.test.ts"],
-    parts: RELEASES.slice(0, -1).map(({ commit }) => `from ${commit.slice(0, 7)}`),
-    env: LONG_ENV,
   },
   {
     name: "older stored data",

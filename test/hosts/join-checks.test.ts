@@ -10,18 +10,12 @@ import { readNodeConfigFile } from "@skein/common/system/config/node-file";
 import { requestDialBack } from "@skein/common/system/tls/ca-client";
 import { readNodeIdentity } from "@skein/common/system/tls/identity";
 import { expect } from "chai";
-import { buildRelease, needRelease, RELEASES } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { IS_LONG } from "../support/tier.ts";
 import { until, within } from "../support/wait.ts";
 import { BridgedHosts } from "./network.ts";
 
 const DEADLINE_MS = 60_000;
-/** The last release without `/ca/dial-back`. */
-const UNCHECKED_RELEASE = must(
-  RELEASES.find(({ commandVersion }) => commandVersion === 15),
-  "a release",
-);
 const hosts = new BridgedHosts(4);
 const machines: Machine[] = [];
 const cleanups: (() => void)[] = [];
@@ -139,43 +133,19 @@ describe("the checks of a join", function joinChecks() {
       .that.includes("another node");
   });
 
-  it("only warn of an earlier release, but wait for the vote", async function released() {
-    needRelease(this, UNCHECKED_RELEASE);
-    const old = buildRelease(UNCHECKED_RELEASE);
-    cleanups.push(() => old.remove());
-    const { root } = old;
-    const [first, second, third, fourth] = await Promise.all([
-      create({ root }),
-      start(2),
-      start(3, { root }),
-      start(4),
-    ]);
-    expect((await paste(second, first, "Manager")).text)
-      .to.include("joined as a manager")
-      .and.include("it runs an earlier release");
-    await enter(third, second, "Worker");
-
-    await filter(4, "tcp dport 2377 drop");
-    expectError(await paste(fourth, second, "Manager"), "manager host-2 cannot connect");
-    expectError(await paste(fourth, first, "Manager"), "has no vote yet");
-    expectError(await fourth.skein("force-new-cluster"), "log is empty");
-    await fourth.stop();
-    writeFileSync(join(fourth.directory, "force-new-cluster"), "");
-    await fourth.start().catch(() => undefined);
-    expect(fourth.output()).to.include("log is empty");
-    await fourth.start();
-    await filter(4);
-    await until(DEADLINE_MS, "three voters", async () => (await countVoters(first)) === 3);
-
-    await first.stop();
-    await until(
-      DEADLINE_MS,
-      "a leader of this release",
-      async () => (await second.request("GET /nodes")).status === 200,
-    );
-    expect((await second.skein("node", "promote", "host-3")).text)
-      .to.include("promoted")
-      .and.include("runs an earlier release");
+  it("wait for the vote of a manager whose port closes after the check", async () => {
+    const [first, second] = await Promise.all([create(), start(2)]);
+    // Only the check's connection gets through.
+    await filter(2, "tcp dport 2377 tcp flags syn limit rate over 1/hour burst 1 packets drop");
+    expectError(await paste(second, first, "Manager"), "has no vote yet");
+    expectError(await second.skein("force-new-cluster"), "log is empty");
+    await second.stop();
+    writeFileSync(join(second.directory, "force-new-cluster"), "");
+    await second.start().catch(() => undefined);
+    expect(second.output()).to.include("log is empty");
+    await second.start();
+    await filter(2);
+    await until(DEADLINE_MS, "two voters", async () => (await countVoters(first)) === 2);
   });
 
   it("resolve a DNS name, and do so again at each start", async () => {
@@ -285,22 +255,20 @@ describe("the checks of a join", function joinChecks() {
 });
 
 interface StartOptions {
-  readonly root?: string;
   readonly prefix?: readonly string[];
 }
 
-function start(at: number, { root, prefix = [] }: StartOptions = {}): Promise<Machine> {
+function start(at: number, { prefix = [] }: StartOptions = {}): Promise<Machine> {
   const machine = new Machine(at, {
     address: hosts.address(at),
     inside: [...hosts.inside(at), ...prefix],
   });
-  machine.root = root ?? machine.root;
   machines.push(machine);
   return machine.start();
 }
 
-async function create(options?: StartOptions): Promise<Machine> {
-  const first = await start(1, options);
+async function create(): Promise<Machine> {
+  const first = await start(1);
   expect((await first.init()).status).to.equal(200);
   return first;
 }

@@ -7,12 +7,16 @@ import { listAt, numberAt, textAt } from "@skein/cli/api/json-path";
 import { containerId } from "@skein/common/api/container";
 import { taskId } from "@skein/common/ids";
 import { killProcess } from "@skein/common/system/process/kill";
-import { skip } from "@skein/common/system/skip.testing";
 import { ANONYMOUS_COPIES_MAX } from "@skein/worker/limits";
 import { expect } from "chai";
 import { NOBODY, needRootless } from "../kernel/rootless.ts";
 import { makeImage } from "../support/image.ts";
-import { type BuiltRelease, buildRelease, hasRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  LAST_RELEASE,
+  needRelease,
+} from "../support/last-release.ts";
 import { LocalCluster, REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { IS_LONG } from "../support/tier.ts";
@@ -274,7 +278,7 @@ describe("the data of a task", function () {
   });
 });
 
-describe("a server with a task of an older release", function () {
+describe("a server with a task of the last release", function () {
   if (!IS_LONG) return;
   this.timeout(180_000);
   let machine: Machine | undefined;
@@ -286,13 +290,10 @@ describe("a server with a task of an older release", function () {
 
   it("keeps its data across a killed worker and swarm leave", async function () {
     needContainerNetworks(this);
-    const last = RELEASES.find(({ commandVersion }) => commandVersion === 15);
-    if (last === undefined || !hasRelease(last)) {
-      skip(this, "it needs the history of the repository");
-    }
+    needRelease(this, LAST_RELEASE);
     const server = new Machine(1);
     machine = server;
-    release = buildRelease(last);
+    release = buildRelease(LAST_RELEASE);
     const run = async (line: string, ...rest: string[]) => {
       const { code, text } = await server.skein(...line.split(" "), ...rest);
       expect(code, text).to.equal(0);

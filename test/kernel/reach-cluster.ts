@@ -78,8 +78,6 @@ export class ReachCluster {
   readonly #pids = new Map<string, number>();
   readonly #addresses = new Map<string, readonly string[]>();
   #build: Promise<unknown> | undefined;
-  /** An earlier release has no loopback ports, and no internal networks on the loopback plane. */
-  #isEarlier = false;
 
   constructor(plane: Plane) {
     this.#plane = plane;
@@ -91,9 +89,8 @@ export class ReachCluster {
     this.machines = [create(HOSTS.first), create(HOSTS.second)];
   }
 
-  async start({ isEarlier = false } = {}): Promise<void> {
+  async start(): Promise<void> {
     const [first, second] = this.machines;
-    this.#isEarlier = isEarlier;
     await this.#wire();
     await Promise.all([first.start(), second.start()]);
     expect((await first.init()).status).to.equal(200);
@@ -165,8 +162,7 @@ export class ReachCluster {
   }
 
   /** Waits until every allowed path works. Returns the forbidden ones that worked meanwhile. */
-  async findForbiddenPaths(wanted = Object.keys(TARGETS) as Target[]): Promise<string[]> {
-    const targets = wanted.filter((target) => target !== "private" || !this.#isEarlier);
+  async findForbiddenPaths(targets = Object.keys(TARGETS) as Target[]): Promise<string[]> {
     const containers = this.#containers().filter((name) => !/local|remote|peer/.test(name));
     const build = this.#probes.has("build") ? ["build"] : [];
     const paths = ["outside", "neighbour", "node", ...build, ...containers].flatMap((source) =>
@@ -232,9 +228,7 @@ export class ReachCluster {
   }
 
   #containers(): readonly string[] {
-    const absent =
-      this.#plane === "loopback" && this.#isEarlier ? ["build", "internal"] : ["build"];
-    return SLEEPERS.filter((name) => !absent.includes(name));
+    return SLEEPERS.filter((name) => name !== "build");
   }
 
   /** The outside host is every default route, and forwards nothing. */
@@ -299,7 +293,7 @@ export class ReachCluster {
 
   #createService(Name: string, Target: string): Promise<unknown> {
     const transports = Name === "local" ? ["tcp", "udp"] : [];
-    const numbers = this.#isEarlier ? [PORTS.published] : [PORTS.published, PORTS.private];
+    const numbers = [PORTS.published, PORTS.private];
     const Ports = transports.flatMap((Protocol) =>
       numbers.map((PublishedPort) => ({ Protocol, TargetPort: PORTS.target, PublishedPort })),
     );
@@ -309,7 +303,7 @@ export class ReachCluster {
     const Command = [...(Name === "local" ? ["sh", "-c", server, "sh"] : []), ...this.#sleep(Name)];
     return this.#post("/services/create", {
       Name,
-      Labels: this.#isEarlier ? {} : { "skein.placement.ports": own.join() },
+      Labels: { "skein.placement.ports": own.join() },
       TaskTemplate: {
         ContainerSpec: { Image: "box", Command },
         Networks: [{ Target }],

@@ -1,5 +1,5 @@
 /**
- * Nodes of the first release and of this checkout in one cluster, both ways round. The release is
+ * Nodes of the last release and of this checkout in one cluster, both ways round. The release is
  * built from the repository's history.
  */
 
@@ -11,32 +11,32 @@ import { expect } from "chai";
 import { send } from "../failures/support/load.ts";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import { buildRelease, FIRST_RELEASE, needRelease } from "../support/last-release.ts";
+import { buildRelease, LAST_RELEASE, needRelease } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";
 
 const DEADLINE_MS = 90_000;
 const REPLICAS = 6;
-/** Six specs with this environment exceed one message, so an old leader cannot send them. */
+/** Six specs with this environment exceed one message, so the leader sends them in parts. */
 const LONG_ENV = Array.from({ length: 7 }, (_, at) => `LONG${at}=${"x".repeat(120_000)}`);
 
 const PAIRS = [
-  { title: "an old worker under a new leader", isLeaderOld: false, env: LONG_ENV },
-  { title: "a new worker under an old leader", isLeaderOld: true, env: [] },
+  { title: "an old worker under a new leader", isLeaderOld: false },
+  { title: "a new worker under an old leader", isLeaderOld: true },
 ];
 
 describe("nodes of two releases", function releases() {
   this.timeout(300_000);
   let release: BuiltRelease | undefined;
 
-  before("the first release (needs the repository's history)", function build() {
-    needRelease(this, FIRST_RELEASE);
-    release = buildRelease(FIRST_RELEASE);
+  before("the last release (needs the repository's history)", function build() {
+    needRelease(this, LAST_RELEASE);
+    release = buildRelease(LAST_RELEASE);
   });
   after(() => release?.remove());
 
-  for (const { title, isLeaderOld, env } of PAIRS) {
+  for (const { title, isLeaderOld } of PAIRS) {
     describe(title, () => {
       let leader: Machine;
       let worker: Machine;
@@ -57,7 +57,7 @@ describe("nodes of two releases", function releases() {
         );
         expect((await worker.join(leader, token)).status).to.equal(200);
         port = await findFreePort();
-        const created = await leader.request("POST /services/create", { body: webSpec(port, env) });
+        const created = await leader.request("POST /services/create", { body: webSpec(port) });
         expect(created.status, String(created.message)).to.equal(201);
         pids = await serving(REPLICAS);
       });
@@ -113,31 +113,18 @@ describe("nodes of two releases", function releases() {
         await worker.start();
         await expectTasksKept();
       });
-
-      if (!isLeaderOld) return;
-      it("keeps its published ports private when the leader is upgraded, and says so", async () => {
-        leader.root = worker.root;
-        const ignored = await leader.skein("swarm", "update", "--publish-addr", "all");
-        expect(ignored.text).to.include("a manager runs an earlier release");
-        await leader.stop();
-        await leader.start();
-        await eventually(DEADLINE_MS, "the note", async () => {
-          expect((await leader.skein("status")).text).to.include("swarm update --publish-addr all");
-        });
-        expect((await leader.skein("service", "ls")).text).to.include(`advertised:${port}->3000`);
-      });
     });
   }
 });
 
-function webSpec(port: number, Env: readonly string[]): object {
+function webSpec(port: number): object {
   const Command = [process.execPath, join(REPOSITORY, "examples/hello/server.js")];
   const User = process.getuid?.() === 0 ? "root" : "";
   return {
     Name: "web",
     Mode: { Replicated: { Replicas: REPLICAS } },
     TaskTemplate: {
-      ContainerSpec: { Image: "host", User, Command, Env },
+      ContainerSpec: { Image: "host", User, Command, Env: LONG_ENV },
       Placement: { Constraints: ["node.role==worker"] },
     },
     EndpointSpec: { Ports: [{ Protocol: "tcp", TargetPort: 3000, PublishedPort: port }] },

@@ -8,18 +8,16 @@ import { buildTarball } from "../support/builds.ts";
 import {
   type BuiltRelease,
   buildRelease,
+  LAST_RELEASE,
   needRelease,
-  RELEASE_0_9,
 } from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
-import { eventually, until } from "../support/wait.ts";
+import { until } from "../support/wait.ts";
 import * as late from "./boot/late-server.ts";
 
 const DEADLINE_MS = 120_000;
 const CLI = "packages/cli/bin/skein";
 const UNIT = "/etc/systemd/system/skein.service";
-/** It moves to another interface if its own is late, and its unit is older than today's. */
-const OLD_RELEASE = RELEASE_0_9;
 /** A worker that starts completely, but is never steady. */
 const EXITS_WHEN_READY = `setInterval(() => {
   const fs = process.getBuiltinModule("fs");
@@ -37,8 +35,6 @@ describe("one server", function () {
   let release: BuiltRelease | undefined;
 
   const init = () => server.sh(`docker swarm init --advertise-addr ${server.address}`);
-  const readAddress = async () =>
-    JSON.parse(await server.sh("cat /var/lib/skein/node.json")).address;
   const waitForDegraded = () =>
     until(DEADLINE_MS, "a problem", async () =>
       (await server.readStatus()).problems.find(({ kind }) => kind === "node-degraded"),
@@ -117,8 +113,8 @@ describe("one server", function () {
   });
 
   it("has the old unit after a failed or cut upgrade, and a rollback", async function () {
-    needRelease(this, OLD_RELEASE);
-    release = buildRelease(OLD_RELEASE);
+    needRelease(this, LAST_RELEASE);
+    release = buildRelease(LAST_RELEASE);
     const unsteady = `${release.root}/unsteady.tgz`;
     writeFileSync(unsteady, await buildTarball("9.0.0", EXITS_WHEN_READY));
     await server.sh(
@@ -163,24 +159,14 @@ describe("one server", function () {
     expect(await readUnits()).to.equal(old);
   });
 
-  it("gets a new unit by an upgrade, keeps a drop-in, and reports an old move", async function () {
-    needRelease(this, OLD_RELEASE);
-    release = buildRelease(OLD_RELEASE);
+  it("gets a new unit by an upgrade, and keeps a drop-in", async function () {
+    needRelease(this, LAST_RELEASE);
+    release = buildRelease(LAST_RELEASE);
     await server.sh(`${release.root}/${CLI} install; mkdir ${UNIT}.d
-      printf '[Service]\\nEnvironment=OPERATOR=kept\\n' >${UNIT}.d/override.conf`);
+      sed -i 's/ remote-fs.target//' ${UNIT}
+      printf '[Service]\\nEnvironment=OPERATOR=kept\\n' >${UNIT}.d/override.conf
+      systemctl daemon-reload`);
     await init();
-    await late.prepareLateBoots(server);
-    const { cause = "", end } = late.lackAddress(hosts, server, false);
-    await late.runAtNextBoot(server, cause);
-    await server.reboot();
-    // For a moment, the manager still reports the node as it was before the reboot.
-    await until(DEADLINE_MS, "the node registers", async () => {
-      const { nodes } = await server.readStatus();
-      return nodes[0]?.address === late.getPublicAddress(server);
-    });
-    await waitForHealth();
-    expect(await readAddress()).to.equal(late.getPublicAddress(server));
-    await server.sh(end);
 
     const show = "systemctl show skein -p After -p Environment -p NeedDaemonReload";
     expect(await server.sh(show)).not.to.include("remote-fs.target");
@@ -192,15 +178,5 @@ describe("one server", function () {
     for (const part of ["remote-fs.target", "OPERATOR=kept", "NeedDaemonReload=no"]) {
       expect(shown).to.include(part);
     }
-
-    const { problem, remedy = "" } = await waitForDegraded();
-    expect(problem).to.include(`from ${server.address} to ${late.getPublicAddress(server)}`);
-    await server.sh(/skein install .*/.exec(remedy)?.[0] ?? expect.fail(remedy));
-    await waitForHealth();
-    expect(await readAddress()).to.equal(server.address);
-    // The previous data plane drains first.
-    await eventually(DEADLINE_MS, "the public ports close", async () => {
-      expect(await server.sh("ss -Hlntup")).not.to.include(late.getPublicAddress(server));
-    });
   });
 });

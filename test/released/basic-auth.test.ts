@@ -1,4 +1,4 @@
-/** Basic authentication in a cluster whose workers run releases that lack it, or its paths. */
+/** Basic authentication in a cluster whose worker runs the last release. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import type { ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
 import { findFreePort } from "../support/free-port.ts";
 import type { BuiltRelease } from "../support/last-release.ts";
-import { buildRelease, needRelease, RELEASE_0_2, RELEASE_0_9 } from "../support/last-release.ts";
+import { buildRelease, LAST_RELEASE, needRelease } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { until } from "../support/wait.ts";
 
@@ -16,19 +16,18 @@ const LABEL = "skein.http.basic-auth=users";
 const SERVER = `require("http").createServer((q, s) => s.end(process.env.SKEIN_SERVICE_NAME))
   .listen(3000)`;
 
-describe("basic authentication with a worker of an earlier release", function () {
+describe("basic authentication with a worker of the last release", function () {
   this.timeout(300_000);
   this.bail(true);
   let built: BuiltRelease | undefined;
   let manager: Machine;
   let worker: Machine;
-  let later: { readonly built: BuiltRelease; readonly worker: Machine } | undefined;
   let scratch: string;
   let port: number;
 
   before("a cluster with such a worker (needs the repository's history)", async function start() {
-    needRelease(this, RELEASE_0_2);
-    built = buildRelease(RELEASE_0_2);
+    needRelease(this, LAST_RELEASE);
+    built = buildRelease(LAST_RELEASE);
     scratch = mkdtempSync(join(tmpdir(), "skein-basic-auth-"));
     [manager, worker] = [new Machine(1), new Machine(2)];
     worker.root = built.root;
@@ -46,8 +45,7 @@ describe("basic authentication with a worker of an earlier release", function ()
   });
   after(async () => {
     if (built === undefined) return;
-    await Promise.all([manager.remove(), worker.remove(), later?.worker.remove()]);
-    later?.built.remove();
+    await Promise.all([manager.remove(), worker.remove()]);
     rmSync(scratch, { recursive: true });
     built.remove();
   });
@@ -88,16 +86,15 @@ describe("basic authentication with a worker of an earlier release", function ()
     expect(await add()).to.match(/line 1 has no complete .*hash\n.*htpasswd -nB/);
   });
 
-  it("is served by the new node only, from the same task", async () => {
+  it("is served by both nodes, from the same task", async () => {
     const tasks = await listTasks();
     await writeUsers("update", `ann:${HASH}`);
     await skein(`service update --detach --label-add ${LABEL} admin`);
-    await waitFor(manager, "/admin", "401");
-    await waitFor(manager, "/admin", "200 admin", "ann");
-    await waitFor(worker, "/admin", "503", "ann");
-    expect(await ask(worker, "/admin/x")).to.equal("503");
-    expect(await ask(worker, "/")).to.equal("200 web");
-    expect(await skein("status")).to.include(`its requests get status 503 on ${worker.name}:`);
+    for (const machine of [manager, worker]) {
+      await waitFor(machine, "/admin", "401");
+      await waitFor(machine, "/admin", "200 admin", "ann");
+      expect(await ask(machine, "/")).to.equal("200 web");
+    }
     expect(await listTasks()).to.deep.equal(tasks);
   });
 
@@ -105,48 +102,31 @@ describe("basic authentication with a worker of an earlier release", function ()
     expect(await skein("secret rm users")).to.include("is in use");
     expect(await writeUsers("update", "bob")).to.include("line 1 is not USER:HASH");
     await writeUsers("update", `bob:${HASH}`);
-    await waitFor(manager, "/admin", "200 admin", "bob");
-    expect(await ask(manager, "/admin", "ann")).to.equal("401");
+    for (const machine of [manager, worker]) {
+      await waitFor(machine, "/admin", "200 admin", "bob");
+      expect(await ask(machine, "/admin", "ann")).to.equal("401");
+    }
   });
 
-  it("stays closed after an upgrade without a manager, until the secret arrives", async () => {
-    await manager.stop();
-    await worker.stopWorker();
-    worker.root = manager.root;
-    await worker.start();
-    await waitFor(worker, "/", "200 web");
-    expect(await ask(worker, "/admin", "bob")).to.equal("503");
-    await manager.start();
-    await waitFor(worker, "/admin", "200 admin", "bob");
-    expect(await ask(worker, "/admin")).to.equal("401");
-    expect(await skein("status")).to.not.include("status 503");
-  });
-
-  it("covers listed paths, and all paths on a worker that lacks that label", async () => {
-    later = { built: buildRelease(RELEASE_0_9), worker: new Machine(3) };
-    const old = later.worker;
-    old.root = later.built.root;
-    await old.start();
-    const tokens = await until(DEADLINE_MS, "tokens", () => manager.tokens());
-    expect((await old.join(manager, tokens.Worker)).status).to.equal(200);
-    await waitFor(old, "/private", "200 web");
-    await old.stopWorker();
+  it("covers only the listed paths", async () => {
     const paths = "skein.http.basic-auth.paths=/private";
     await skein(`service update --detach --label-add ${LABEL} --label-add ${paths} web`);
-    // The task runs on the worker, so it is remote for the manager.
     for (const machine of [manager, worker]) {
       await waitFor(machine, "/private.json", "401");
       expect(await ask(machine, "/private", "bob")).to.equal("200 web");
       expect(await ask(machine, "/")).to.equal("200 web");
     }
-    // The route now comes by gossip, and the secret does not.
+  });
+
+  it("stays closed while the worker is upgraded without a manager", async () => {
     await manager.stop();
-    await old.start();
-    await waitFor(old, "/", "503");
-    await waitFor(old, "/private", "503", "bob");
+    await worker.stopWorker();
+    worker.root = manager.root;
+    await worker.start();
+    await waitFor(worker, "/", "200 web");
+    expect(await ask(worker, "/admin")).to.be.oneOf(["401", "503"]);
     await manager.start();
-    await waitFor(old, "/private", "200 web", "bob");
-    expect([await ask(old, "/private"), await ask(old, "/")]).to.deep.equal(["401", "401"]);
-    expect(await skein("status")).to.include(`its open paths are closed on ${old.name}:`);
+    await waitFor(worker, "/admin", "200 admin", "bob");
+    expect(await ask(worker, "/admin")).to.equal("401");
   });
 });

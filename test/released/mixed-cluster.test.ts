@@ -1,17 +1,15 @@
 /**
- * Upgrades a cluster of each release to this checkout, node by node and under load. The releases
- * are built from the repository's history. The full tier has the newest, the long tier the others.
+ * Upgrades a cluster of the last release to this checkout, node by node and under load. The release
+ * is built from the repository's history.
  *
  * No request may fail, and no task may be replaced. In each mix of versions a service is updated,
  * and the managers' digests must agree. A new command version begins only after the last manager.
- * Add each new release to test/support/last-release.ts.
  */
 
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
-import { FEATURES } from "@skein/common/model/features";
 import { readBackup } from "@skein/common/system/backup/backup-file";
 import {
   findPackageRoot,
@@ -25,12 +23,15 @@ import { expect } from "chai";
 import { failures, Load } from "../failures/support/load.ts";
 import { commandProgram, PORT, PROGRAM } from "../kernel/program.ts";
 import { findFreePort } from "../support/free-port.ts";
-import type { BuiltRelease, Release } from "../support/last-release.ts";
-import { buildRelease, FIRST_RELEASE, needRelease, RELEASES } from "../support/last-release.ts";
+import {
+  type BuiltRelease,
+  buildRelease,
+  LAST_RELEASE,
+  needRelease,
+} from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { waitForRoutes } from "../support/routes.ts";
 import { taskDirectory } from "../support/task-directory.ts";
-import { IS_LONG } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 
 const DEADLINE_MS = 120_000;
@@ -44,6 +45,7 @@ require("http").createServer((q, s) => s.end("(" + process.env.SKEIN_TASK_ID + "
 
 describe("an upgrade, node by node", function upgrade() {
   this.timeout(600_000);
+  this.bail(true);
   let scratch: string;
 
   before("this version's package", async () => {
@@ -54,12 +56,7 @@ describe("an upgrade, node by node", function upgrade() {
   });
   after(() => rmSync(scratch, { recursive: true }));
 
-  for (const release of IS_LONG ? RELEASES.slice(0, -1) : RELEASES.slice(-1)) {
-    describe(`from ${release.commit.slice(0, 7)}`, function from() {
-      this.bail(true);
-      describeUpgrade(release, (name) => join(scratch, name));
-    });
-  }
+  describeUpgrade((name) => join(scratch, name));
 });
 
 function itAsRoot(title: string, test: () => Promise<void>): void {
@@ -69,44 +66,18 @@ function itAsRoot(title: string, test: () => Promise<void>): void {
   });
 }
 
-/** The first release had no `--own-network`. */
-function hasPeers(release: Release): boolean {
-  return release !== FIRST_RELEASE;
-}
-
-/** The first release did not tie a replica to its volume. */
-function hasVolumes(release: Release): boolean {
-  return release !== FIRST_RELEASE;
-}
-
-/**
- * The first release fails a task if another cluster removes its secret directory while the task
- * starts. So its nodes keep their secrets where no other test does. Returns the cleanup.
- */
-function isolateSecrets(): () => void {
-  const inherited = process.env["XDG_RUNTIME_DIR"];
-  const directory = mkdtempSync("/dev/shm/test-");
-  chmodSync(directory, 0o755);
-  process.env["XDG_RUNTIME_DIR"] = directory;
-  return () => {
-    if (inherited === undefined) delete process.env["XDG_RUNTIME_DIR"];
-    else process.env["XDG_RUNTIME_DIR"] = inherited;
-    rmSync(directory, { recursive: true });
-  };
-}
-
-function describeUpgrade(release: Release, scratch: (name: string) => string): void {
+function describeUpgrade(scratch: (name: string) => string): void {
   let built: BuiltRelease | undefined;
   let cluster: MixedCluster;
 
   before("a cluster of the release (needs the repository's history)", async function start() {
-    needRelease(this, release);
-    built = buildRelease(release);
-    cluster = new MixedCluster(release, built.root, scratch);
+    needRelease(this, LAST_RELEASE);
+    built = buildRelease(LAST_RELEASE);
+    cluster = new MixedCluster(built.root, scratch);
     await cluster.start();
     if (process.getuid?.() !== 0) return; // Own networks and mounts may need root.
-    if (hasPeers(release)) await cluster.startPeers();
-    if (hasVolumes(release)) await cluster.splitVolume();
+    await cluster.startPeers();
+    await cluster.splitVolume();
   });
   afterEach(async function showLogs() {
     if (this.currentTest?.state === "failed") await cluster.printLogs();
@@ -124,30 +95,21 @@ function describeUpgrade(release: Release, scratch: (name: string) => string): v
   const expectToWork = (commandVersion: number) => cluster.expectToWork(commandVersion);
 
   it("upgrades a worker", () => upgradeNext("worker"));
-  if (hasPeers(release) && release.carriesPackets) {
-    itAsRoot("carries packets between old and new own networks", () => cluster.expectPackets());
-  } else if (hasPeers(release)) {
-    itAsRoot("relays between old and new own networks", () => cluster.expectRelay());
-  }
+  itAsRoot("carries packets between old and new own networks", () => cluster.expectPackets());
   it("upgrades a follower", () => upgradeNext("manager"));
   it("upgrades the other follower", () => upgradeNext("manager"));
-  it("works with an old leader and new followers", () => expectToWork(release.commandVersion));
+  it("works with an old leader and new followers", () => expectToWork(LAST_RELEASE.commandVersion));
   it("restarts the old leader, which returns as a follower", async () => {
     const machine = await cluster.nextOld("manager");
     await cluster.underLoad(() => cluster.restart(machine, machine.root), machine);
   });
-  it("works with a new leader and an old follower", () => expectToWork(release.commandVersion));
+  it("works with a new leader and an old follower", () =>
+    expectToWork(LAST_RELEASE.commandVersion));
   it("upgrades the last manager", () => upgradeNext("manager"));
   it("works with the newest commands and an old worker", () => expectToWork(COMMAND_VERSION));
   it("upgrades the last worker", () => upgradeNext("worker"));
-  if (hasPeers(release))
-    itAsRoot("carries packets of adopted networks", () => cluster.expectPackets());
-
-  if (hasVolumes(release)) {
-    itAsRoot("keeps the tasks of a split volume, and reports the split", () =>
-      cluster.expectSplit(release),
-    );
-  }
+  itAsRoot("carries packets of adopted networks", () => cluster.expectPackets());
+  itAsRoot("keeps the tasks of a split volume, and reports the split", () => cluster.expectSplit());
 
   it("has every write in the end", async () => {
     expect(await cluster.missingWrites()).to.deep.equal([]);
@@ -170,13 +132,11 @@ class MixedCluster {
   readonly #ports: number[] = [];
   readonly #written: string[] = [];
   readonly #sockets = taskDirectory("released");
-  readonly #endIsolation: (() => void) | undefined;
   #originals: readonly string[] = [];
   #peers: readonly string[] = [];
   #writers: readonly string[] = [];
 
-  constructor(release: Release, root: string, scratch: (name: string) => string) {
-    if (release === FIRST_RELEASE) this.#endIsolation = isolateSecrets();
+  constructor(root: string, scratch: (name: string) => string) {
     this.#scratch = scratch;
     for (const machine of this.#machines) machine.root = root;
   }
@@ -218,12 +178,6 @@ class MixedCluster {
     this.#peers = await this.#processesOf("peer");
   }
 
-  /** The original two tasks reach each other by TCP, through their nodes. */
-  async expectRelay(): Promise<void> {
-    await this.#waitForPeers("get", /^169\.254\./);
-    expect(await this.#processesOf("peer")).to.deep.equal(this.#peers);
-  }
-
   /** The original two tasks reach each other by TCP and UDP, and see each other's address. */
   async expectPackets(): Promise<void> {
     for (const kind of ["get", "ask"] as const) await this.#waitForPeers(kind, /^10\./);
@@ -260,19 +214,16 @@ class MixedCluster {
     this.#writers = await this.#listWriters();
   }
 
-  async expectSplit({ commandVersion }: Release): Promise<void> {
+  async expectSplit(): Promise<void> {
     expect(await this.#listWriters())
       .to.have.length(2)
       .and.deep.equal(this.#writers);
     const { text } = await this.#first.skein("status");
     expect(text).to.match(/files.*it is split.*\(left\.1\) and .*\(right\.1\)/s);
-    // Since the table of volumes, such a service is stored as stop-first.
-    const overlaps = commandVersion < FEATURES.volumes;
-    const warning = "in a start-first update, two tasks write to volume files";
-    expect(text.includes(warning), text).to.equal(overlaps);
+    // Such a service is stored as stop-first, so no two tasks write at once.
+    expect(text).to.not.include("in a start-first update");
     const update = "service update --force --update-monitor 100ms right".split(" ");
-    const output = await this.#skein(...update);
-    expect(output.includes("otherwise use stop-first"), output).to.equal(overlaps);
+    expect(await this.#skein(...update)).to.not.include("otherwise use stop-first");
     await until(DEADLINE_MS, "the new task has the old files", async () => {
       return (await this.#skein("exec", "right.1", "cat", "/mnt/starts")).trim() === "right\nright";
     });
@@ -285,7 +236,6 @@ class MixedCluster {
   async remove(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.remove()));
     rmSync(this.#sockets, { recursive: true });
-    this.#endIsolation?.();
   }
 
   /** The logs do not say that a node was marked down. The timeline does. */
@@ -379,7 +329,7 @@ class MixedCluster {
     expect(await this.#metric("skein_state_digest_mismatches_total")).to.deep.equal([0, 0, 0]);
   }
 
-  /** The cluster's command version, as a backup records it. In the releases only a leader can. */
+  /** The cluster's command version, as a backup records it. */
   async commandVersion(): Promise<number> {
     const path = this.#scratch("backup");
     const flags = ["--force", "--passphrase-file", this.#scratch("passphrase")];

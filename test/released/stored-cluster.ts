@@ -1,6 +1,15 @@
 /** A small cluster that a release's own programs fill, save in every way they can, and stop. */
 import { createHash, randomBytes } from "node:crypto";
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ApiTask } from "@skein/common/api/objects";
@@ -26,7 +35,15 @@ const text = read(SKEIN_SECRETS_DIR + "/word") + " " + read(SKEIN_CONFIGS_DIR + 
 require("http").createServer((request, response) => response.end(text)).listen(3000);`;
 
 /** The command version of the first release that could store each of these. */
-const SINCE = { images: 4, incidents: 4, tiedVolumes: 4, volumeArchives: 7, offsite: 11 } as const;
+const SINCE = {
+  images: 4,
+  incidents: 4,
+  tiedVolumes: 4,
+  volumeArchives: 7,
+  publishAddress: 7,
+  offsite: 11,
+  coverage: 15,
+} as const;
 
 export function canStore(release: Release, what: keyof typeof SINCE): boolean {
   return release.commandVersion >= SINCE[what];
@@ -45,7 +62,23 @@ export async function joinAsWorker(machine: Machine, manager: Machine): Promise<
   expect(status, String(message)).to.equal(200);
 }
 
-export interface StoredObject {
+export function printLog(machine: Machine): void {
+  console.log(`--- ${machine.name}\n${machine.output().split("\n").slice(-30).join("\n")}`);
+}
+
+export function listPaths(directory: string, pattern: RegExp): readonly string[] {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return names.filter((name) => pattern.test(name)).map((name) => join(directory, name));
+}
+
+/** A second full copy of a volume would change a large file, or add one. */
+export function describeLargeFiles(paths: readonly string[]): readonly string[] {
+  return paths
+    .filter((path) => statSync(path).size > 2 ** 19)
+    .map((path) => `${path} ${statSync(path).ctimeMs}`);
+}
+
+interface StoredObject {
   readonly ID: string;
   readonly Spec: { readonly Name: string };
 }

@@ -1,8 +1,8 @@
 /**
- * This checkout opens all that each release has stored. The releases are built from the repository's
- * history. The full tier has the oldest and the newest, the long tier the others.
+ * This checkout opens all that each release has stored. The releases are built from the
+ * repository's history. The full tier has the oldest and the newest, the long tier the others.
  */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
 import { needRoot } from "@skein/common/system/skip.testing";
@@ -26,9 +26,12 @@ import {
   CONFIG,
   canStore,
   DEADLINE_MS,
+  describeLargeFiles,
   IMAGE_TEXT,
   joinAsWorker,
   listObjects,
+  listPaths,
+  printLog,
   ROWS_DIGEST,
   SECRET,
   StoredCluster,
@@ -101,11 +104,25 @@ function describeStoredData(release: Release): void {
     expect(await skein(manager, "stack ls")).to.include("shop");
   }
 
+  /** A later default opens no port on another address, and pauses no other service for a backup. */
+  async function expectOldDefaults(manager: Machine): Promise<void> {
+    const { text } = await manager.skein("status");
+    if (!canStore(release, "publishAddress")) {
+      expect(text).to.include("swarm update --publish-addr all");
+      expect(await skein(manager, "service ls")).to.include(`advertised:${cluster.port}->3000`);
+    }
+    if (canStore(release, "offsite")) {
+      const settings = JSON.stringify((await manager.request("GET /swarm")).body);
+      expect(settings.includes('coverage":"all')).to.equal(canStore(release, "coverage"));
+    }
+  }
+
   it("starts as a cluster, with its services, secrets and volume", async () => {
     const { manager, worker } = cluster;
     await Promise.all([manager.start(), worker.start()]);
     await expectServices(manager);
     await expectRows(manager);
+    await expectOldDefaults(manager);
 
     await skein(manager, "service update --force --update-monitor 100ms db");
     await expectRows(manager);
@@ -127,6 +144,7 @@ function describeStoredData(release: Release): void {
       const manager = await restore("offsite-copy");
       await expectServices(manager);
       await expectRows(manager);
+      await expectOldDefaults(manager);
     });
   }
 
@@ -161,11 +179,9 @@ async function expectRows(manager: Machine): Promise<void> {
 async function expectIncrement(cluster: StoredCluster): Promise<void> {
   const { manager } = cluster;
   const standbys = join(manager.directory, "volumes/.standby");
-  // A second full copy would change a large file, or add one.
+  const repositories = cluster.getPath("offsite/volumes");
   const listLargeFiles = (): readonly string[] =>
-    [...listPaths(standbys, /rows$/), ...listPaths(cluster.getPath("offsite/volumes"), /\/data\//)]
-      .filter((path) => statSync(path).size > 2 ** 19)
-      .map((path) => `${path} ${statSync(path).ctimeMs}`);
+    describeLargeFiles([...listPaths(standbys, /rows$/), ...listPaths(repositories, /\/data\//)]);
   const original = listLargeFiles();
   expect(original).to.have.length.at.least(2);
 
@@ -176,13 +192,4 @@ async function expectIncrement(cluster: StoredCluster): Promise<void> {
   expect(listLargeFiles()).to.have.members(original);
   const { sets } = (await manager.request("GET /skein/v1/volume-sets")).body as VolumeSetList;
   expect(sets.flatMap(({ retired }) => retired)).to.deep.equal([]);
-}
-
-function listPaths(directory: string, pattern: RegExp): readonly string[] {
-  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  return names.filter((name) => pattern.test(name)).map((name) => join(directory, name));
-}
-
-function printLog(machine: Machine): void {
-  console.log(`--- ${machine.name}\n${machine.output().split("\n").slice(-30).join("\n")}`);
 }

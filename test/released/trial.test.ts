@@ -1,5 +1,5 @@
 /**
- * A deployment is on trial while the leadership passes between a release and this checkout.
+ * A deployment is on trial while the leadership passes between the last release and this checkout.
  * A leader that stops hands over to a follower, so the followers' version decides who is next.
  * The bad version fails only after that, so its verdict is the new leader's.
  */
@@ -20,8 +20,6 @@ import {
   buildRelease,
   LAST_RELEASE,
   needRelease,
-  RELEASE_0_15,
-  type Release,
 } from "../support/last-release.ts";
 import { Machine } from "../support/machine.ts";
 import { waitForRoutes } from "../support/routes.ts";
@@ -51,25 +49,18 @@ interface Handover {
 
 describe("a deployment on trial during an upgrade", function () {
   this.timeout(300_000);
-
-  describe("from the last release", () => describeHandovers(LAST_RELEASE));
-  // Command version 17 judges a deployment differently, and begins in the middle of this one.
-  describe("from 0.15.0, which raises the command version", () => describeHandovers(RELEASE_0_15));
-});
-
-function describeHandovers(release: Release): void {
   let built: BuiltRelease;
 
   before("the release (needs the repository's history)", function build() {
-    needRelease(this, release);
-    built = buildRelease(release);
+    needRelease(this, LAST_RELEASE);
+    built = buildRelease(LAST_RELEASE);
   });
   after(() => built?.remove());
 
   for (const quality of ["good", "bad"] as const) {
     describe(quality === "good" ? "goes live" : "is rolled back", function () {
       this.bail(true);
-      const mixed = { quality, commandVersion: release.commandVersion };
+      const mixed = { quality, commandVersion: LAST_RELEASE.commandVersion };
       let cluster: TrialCluster;
 
       before(async () => {
@@ -98,7 +89,7 @@ function describeHandovers(release: Release): void {
       });
     });
   }
-}
+});
 
 /** Three managers, and a stack with one published service. */
 class TrialCluster {

@@ -21,8 +21,6 @@ export interface Release {
   readonly commit: string;
   /** The highest command version that its managers support. */
   readonly commandVersion: number;
-  /** Its nodes carry the packets of tasks' own networks. Earlier ones relay TCP connections. */
-  readonly carriesPackets?: true;
 }
 
 export const FIRST_RELEASE: Release = {
@@ -32,27 +30,22 @@ export const FIRST_RELEASE: Release = {
 export const RELEASE_0_2: Release = {
   commit: "933a52118baa7c42a8f86b61aae9ea7495c59b7e",
   commandVersion: 7,
-  carriesPackets: true,
 };
 export const RELEASE_0_9: Release = {
   commit: "abd893ffc304ab86ad83c69e8b4dc4fd6ecb8527",
   commandVersion: 11,
-  carriesPackets: true,
 };
 export const RELEASE_0_14: Release = {
   commit: "dac70de202340037370bf368683ba6ccad5068c2",
   commandVersion: 15,
-  carriesPackets: true,
 };
 export const RELEASE_0_15: Release = {
   commit: "2ba40aeef66f7eb956d93f1afac966fef6b055f4",
   commandVersion: 16,
-  carriesPackets: true,
 };
 export const RELEASE_0_16: Release = {
   commit: "11a631e87173e3497ed4243428cede88b2d7ff16",
   commandVersion: 17,
-  carriesPackets: true,
 };
 /** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
