@@ -28,141 +28,140 @@ describe("the version floor", function floor() {
   });
   after(() => built?.remove());
 
-  describe("on an installed server of 0.15.0", () => describeServer(() => built.root));
+  describe("on an installed server of 0.15.0", () => {
+    const command = join(REPOSITORY, CLI_SCRIPT_PATH);
+    let machine: InstalledMachine;
+    let worker: number;
+
+    before(async () => {
+      machine = new InstalledMachine(1);
+      await machine.sh(`${join(built.root, CLI_SCRIPT_PATH)} install ${machine.flags}`);
+      await machine.start();
+      const { address } = machine;
+      await machine.sh(`skein swarm init --advertise-addr ${address} --listen-addr ${address}`);
+      worker = must(machine.installation.readyWorker(), "a worker");
+    });
+    after(() => machine?.remove());
+
+    function expectOldWorker(): void {
+      expect(machine.installation.linked("current")).to.match(/^0\.15\.0/);
+      expect(machine.installation.readyWorker()).to.equal(worker);
+    }
+
+    it("stops skein upgrade before anything restarts, and names the step", async () => {
+      expect(await machine.shFails(`skein upgrade ${REPOSITORY}`)).to.include(OLD_CLUSTER_STEPS);
+      expectOldWorker();
+    });
+
+    it("stops skein install over the running node, and names the step", async () => {
+      const text = await machine.shFails(`${command} install ${machine.flags}`);
+      expect(text).to.include(OLD_CLUSTER_STEPS);
+      expectOldWorker();
+    });
+
+    it("stops this command line, which still shows both versions", async () => {
+      const { socket } = must(machine.installation.settings(), "settings");
+      const current = `${command} --host unix://${socket}`;
+      expect(await machine.shFails(`${current} network create back`))
+        .to.include(`the server runs Skein 0.15.0, and this command needs ${PREVIOUS_RELEASE}`)
+        .and.include(OLD_CLUSTER_STEPS);
+      expect(await machine.sh("skein network ls")).to.not.include("back");
+      expect(await machine.sh(`${current} version`)).to.include("0.15.0");
+    });
+  });
   describe("in a cluster of 0.15.0", function cluster() {
     this.bail(true);
-    describeCluster(() => built.root);
+    let first: Machine;
+    let second: Machine;
+    let third: Machine;
+    let worker: Machine;
+    const written: string[] = [];
+
+    before("three managers and a worker", async () => {
+      [first, second, third, worker] = [
+        new Machine(1),
+        new Machine(2),
+        new Machine(3),
+        new Machine(4),
+      ];
+      await Promise.all([first, second, third, worker].map((one) => startAs(one, built.root)));
+      await first.init();
+      const { Manager } = await until(DEADLINE_MS, "tokens", () => first.tokens());
+      for (const machine of [second, third]) {
+        expect((await machine.join(first, Manager)).status).to.equal(200);
+      }
+      await joinAsWorker(worker, first);
+      await waitForReadyNodes(first);
+    });
+    afterEach(function showLogs() {
+      if (this.currentTest?.state === "failed") [first, second, third, worker].forEach(printLog);
+    });
+    after(() => Promise.all([first, second, third, worker].map((machine) => machine?.remove())));
+
+    /** Writes through this manager, and checks that it has all earlier writes. */
+    async function expectWrites(manager: Machine): Promise<void> {
+      const body = { Name: `write-${written.length}-made`, Data: "aHVzaA==" };
+      await until(DEADLINE_MS, `${manager.name} accepts a write`, async () => {
+        const { status } = await manager.request("POST /configs/create", { body });
+        return [201, 409].includes(status);
+      });
+      written.push(body.Name);
+      const listed = (await manager.request("GET /configs")).bytes.toString();
+      for (const name of written) expect(listed).to.include(name);
+    }
+
+    it("cuts off one new manager, and ends neither of the old ones", async () => {
+      const processes = [first, second].map(findManagerProcess);
+      await startAs(third, REPOSITORY);
+      const refusal = await waitForLine(third, "manager refused");
+      expect(refusal).to.include(OLD_CLUSTER_STEPS);
+
+      for (const manager of [first, second]) await expectWrites(manager);
+      await until(DEADLINE_MS, "the new manager is unreachable", async () => {
+        const { ManagerStatus } = await readNode(first, third);
+        return ManagerStatus?.Reachability === "unreachable";
+      });
+      expect([first, second].map(findManagerProcess)).to.deep.equal(processes);
+    });
+
+    it("lets that manager go back", async () => {
+      await startAs(third, built.root);
+      await waitForReadyNodes(third);
+      await expectWrites(third);
+    });
+
+    it("lets two new managers lead, with every write", async () => {
+      await Promise.all([second, third].map((manager) => startAs(manager, REPOSITORY)));
+      for (const manager of [second, third]) await expectWrites(manager);
+    });
+
+    // The old worker itself logs the reason only at the level debug.
+    it("refuses the old worker, and says why in skein status", async () => {
+      const reason = `it runs Skein 0.15.0, not ${PREVIOUS_RELEASE} or later`;
+      await until(DEADLINE_MS, "the node's status has the reason", async () => {
+        return (await readNode(second, worker)).Status.Message?.includes(reason);
+      });
+      const { text } = await second.skein("status");
+      expect(text.replaceAll(/\s+/g, " "))
+        .to.include(reason)
+        .and.include("install the new version");
+    });
+
+    it("ends the last old manager, and tells it why", async () => {
+      expect(await waitForLine(first, "Cannot take part")).to.include("install the version");
+    });
+
+    it("admits the other nodes once they are upgraded", async () => {
+      await Promise.all([first, worker].map((machine) => startAs(machine, REPOSITORY)));
+      await waitForReadyNodes(first);
+      await expectWrites(first);
+      await skein(
+        first,
+        `run --name after --workdir / --constraint node.role==worker -- sleep 999`,
+      );
+    });
   });
 });
-
-function describeServer(getOldRoot: () => string): void {
-  const command = join(REPOSITORY, CLI_SCRIPT_PATH);
-  let machine: InstalledMachine;
-  let worker: number;
-
-  before(async () => {
-    machine = new InstalledMachine(1);
-    await machine.sh(`${join(getOldRoot(), CLI_SCRIPT_PATH)} install ${machine.flags}`);
-    await machine.start();
-    const { address } = machine;
-    await machine.sh(`skein swarm init --advertise-addr ${address} --listen-addr ${address}`);
-    worker = must(machine.installation.readyWorker(), "a worker");
-  });
-  after(() => machine?.remove());
-
-  function expectOldWorker(): void {
-    expect(machine.installation.linked("current")).to.match(/^0\.15\.0/);
-    expect(machine.installation.readyWorker()).to.equal(worker);
-  }
-
-  it("stops skein upgrade before anything restarts, and names the step", async () => {
-    expect(await machine.shFails(`skein upgrade ${REPOSITORY}`)).to.include(OLD_CLUSTER_STEPS);
-    expectOldWorker();
-  });
-
-  it("stops skein install over the running node, and names the step", async () => {
-    const text = await machine.shFails(`${command} install ${machine.flags}`);
-    expect(text).to.include(OLD_CLUSTER_STEPS);
-    expectOldWorker();
-  });
-
-  it("stops this command line, which still shows both versions", async () => {
-    const { socket } = must(machine.installation.settings(), "settings");
-    const current = `${command} --host unix://${socket}`;
-    expect(await machine.shFails(`${current} network create back`))
-      .to.include(`the server runs Skein 0.15.0, and this command needs ${PREVIOUS_RELEASE}`)
-      .and.include(OLD_CLUSTER_STEPS);
-    expect(await machine.sh("skein network ls")).to.not.include("back");
-    expect(await machine.sh(`${current} version`)).to.include("0.15.0");
-  });
-}
-
-function describeCluster(getOldRoot: () => string): void {
-  let first: Machine;
-  let second: Machine;
-  let third: Machine;
-  let worker: Machine;
-  const written: string[] = [];
-
-  before("three managers and a worker", async () => {
-    [first, second, third, worker] = [
-      new Machine(1),
-      new Machine(2),
-      new Machine(3),
-      new Machine(4),
-    ];
-    await Promise.all([first, second, third, worker].map((one) => startAs(one, getOldRoot())));
-    await first.init();
-    const { Manager } = await until(DEADLINE_MS, "tokens", () => first.tokens());
-    for (const machine of [second, third]) {
-      expect((await machine.join(first, Manager)).status).to.equal(200);
-    }
-    await joinAsWorker(worker, first);
-    await waitForReadyNodes(first);
-  });
-  afterEach(function showLogs() {
-    if (this.currentTest?.state === "failed") [first, second, third, worker].forEach(printLog);
-  });
-  after(() => Promise.all([first, second, third, worker].map((machine) => machine?.remove())));
-
-  /** Writes through this manager, and checks that it has all earlier writes. */
-  async function expectWrites(manager: Machine): Promise<void> {
-    const body = { Name: `write-${written.length}-made`, Data: "aHVzaA==" };
-    await until(DEADLINE_MS, `${manager.name} accepts a write`, async () => {
-      const { status } = await manager.request("POST /configs/create", { body });
-      return [201, 409].includes(status);
-    });
-    written.push(body.Name);
-    const listed = (await manager.request("GET /configs")).bytes.toString();
-    for (const name of written) expect(listed).to.include(name);
-  }
-
-  it("cuts off one new manager, and ends neither of the old ones", async () => {
-    const processes = [first, second].map(findManagerProcess);
-    await startAs(third, REPOSITORY);
-    const refusal = await waitForLine(third, "manager refused");
-    expect(refusal).to.include(OLD_CLUSTER_STEPS);
-
-    for (const manager of [first, second]) await expectWrites(manager);
-    await until(DEADLINE_MS, "the new manager is unreachable", async () => {
-      const { ManagerStatus } = await readNode(first, third);
-      return ManagerStatus?.Reachability === "unreachable";
-    });
-    expect([first, second].map(findManagerProcess)).to.deep.equal(processes);
-  });
-
-  it("lets that manager go back", async () => {
-    await startAs(third, getOldRoot());
-    await waitForReadyNodes(third);
-    await expectWrites(third);
-  });
-
-  it("lets two new managers lead, with every write", async () => {
-    await Promise.all([second, third].map((manager) => startAs(manager, REPOSITORY)));
-    for (const manager of [second, third]) await expectWrites(manager);
-  });
-
-  // The old worker itself logs the reason only at the level debug.
-  it("refuses the old worker, and says why in skein status", async () => {
-    const reason = `it runs Skein 0.15.0, not ${PREVIOUS_RELEASE} or later`;
-    await until(DEADLINE_MS, "the node's status has the reason", async () => {
-      return (await readNode(second, worker)).Status.Message?.includes(reason);
-    });
-    const { text } = await second.skein("status");
-    expect(text.replaceAll(/\s+/g, " ")).to.include(reason).and.include("install the new version");
-  });
-
-  it("ends the last old manager, and tells it why", async () => {
-    expect(await waitForLine(first, "Cannot take part")).to.include("install the version");
-  });
-
-  it("admits the other nodes once they are upgraded", async () => {
-    await Promise.all([first, worker].map((machine) => startAs(machine, REPOSITORY)));
-    await waitForReadyNodes(first);
-    await expectWrites(first);
-    await skein(first, `run --name after --workdir / --constraint node.role==worker -- sleep 999`);
-  });
-}
 
 async function startAs(machine: Machine, root: string): Promise<void> {
   await machine.stop();

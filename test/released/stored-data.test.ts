@@ -43,125 +43,121 @@ const TESTED = selectRows({ full: [FIRST_RELEASE, LAST_RELEASE], long: RELEASES.
 for (const release of TESTED) {
   describe(`the stored data of ${release.commit.slice(0, 7)}`, function stored() {
     this.timeout(600_000);
-    describeStoredData(release);
-  });
-}
+    let built: BuiltRelease | undefined;
+    let cluster: StoredCluster;
+    /** The machines of one test. */
+    let machines: Machine[] = [];
 
-function describeStoredData(release: Release): void {
-  let built: BuiltRelease | undefined;
-  let cluster: StoredCluster;
-  /** The machines of one test. */
-  let machines: Machine[] = [];
+    before("a stopped cluster (needs root and the repository's history)", async function create() {
+      needRoot(this);
+      needRelease(this, release);
+      if (canStore(release, "images")) needContainerNetworks(this);
+      if (canStore(release, "offsite")) needRestic(this);
+      built = buildRelease(release);
+      cluster = new StoredCluster(release, built.root);
+      await cluster.create();
+      for (const machine of [cluster.manager, cluster.worker]) machine.root = REPOSITORY;
+    });
+    afterEach(async function stop() {
+      if (this.currentTest?.state === "failed")
+        [cluster.manager, cluster.worker, ...machines].forEach(printLog);
+      await Promise.all([cluster.stop(), ...machines.map((machine) => machine.remove())]);
+      machines = [];
+    });
+    after(async () => {
+      await cluster?.remove();
+      built?.remove();
+    });
 
-  before("a stopped cluster (needs root and the repository's history)", async function create() {
-    needRoot(this);
-    needRelease(this, release);
-    if (canStore(release, "images")) needContainerNetworks(this);
-    if (canStore(release, "offsite")) needRestic(this);
-    built = buildRelease(release);
-    cluster = new StoredCluster(release, built.root);
-    await cluster.create();
-    for (const machine of [cluster.manager, cluster.worker]) machine.root = REPOSITORY;
-  });
-  afterEach(async function stop() {
-    if (this.currentTest?.state === "failed")
-      [cluster.manager, cluster.worker, ...machines].forEach(printLog);
-    await Promise.all([cluster.stop(), ...machines.map((machine) => machine.remove())]);
-    machines = [];
-  });
-  after(async () => {
-    await cluster?.remove();
-    built?.remove();
-  });
-
-  /** Restores the cluster on new machines that have the old names. Returns its manager. */
-  async function restore(backup: string): Promise<Machine> {
-    const [manager, worker] = [new Machine(1), new Machine(2)];
-    machines.push(manager, worker);
-    await Promise.all([manager.start(), worker.start()]);
-    const from = `--from-backup ${cluster.getPath(backup)} ${cluster.passphraseFlag}`;
-    await skein(manager, `swarm init --advertise-addr ${manager.address} ${from}`);
-    await joinAsWorker(worker, manager);
-    return manager;
-  }
-
-  async function expectServices(manager: Machine): Promise<void> {
-    const objects = await until(DEADLINE_MS, "a leader", () => listObjects(manager));
-    expect(objects).to.have.length(cluster.objects.length).and.containSubset(cluster.objects);
-
-    for (const { address } of [cluster.manager, cluster.worker]) {
-      const answer = await until(DEADLINE_MS, `web answers at ${address}`, async () => {
-        const response = await fetch(`http://${address}:${cluster.port}/`);
-        return response.ok && response.text();
-      });
-      expect(answer).to.equal(`${SECRET} ${CONFIG}`);
+    /** Restores the cluster on new machines that have the old names. Returns its manager. */
+    async function restore(backup: string): Promise<Machine> {
+      const [manager, worker] = [new Machine(1), new Machine(2)];
+      machines.push(manager, worker);
+      await Promise.all([manager.start(), worker.start()]);
+      const from = `--from-backup ${cluster.getPath(backup)} ${cluster.passphraseFlag}`;
+      await skein(manager, `swarm init --advertise-addr ${manager.address} ${from}`);
+      await joinAsWorker(worker, manager);
+      return manager;
     }
 
-    expect(await runIn(manager, "shop_box", "cat $SKEIN_SECRETS_DIR/word")).to.equal(SECRET);
-    if (canStore(release, "images")) {
-      expect(await runIn(manager, "shop_box", "cat /note")).to.equal(IMAGE_TEXT);
+    async function expectServices(manager: Machine): Promise<void> {
+      const objects = await until(DEADLINE_MS, "a leader", () => listObjects(manager));
+      expect(objects).to.have.length(cluster.objects.length).and.containSubset(cluster.objects);
+
+      for (const { address } of [cluster.manager, cluster.worker]) {
+        const answer = await until(DEADLINE_MS, `web answers at ${address}`, async () => {
+          const response = await fetch(`http://${address}:${cluster.port}/`);
+          return response.ok && response.text();
+        });
+        expect(answer).to.equal(`${SECRET} ${CONFIG}`);
+      }
+
+      expect(await runIn(manager, "shop_box", "cat $SKEIN_SECRETS_DIR/word")).to.equal(SECRET);
+      if (canStore(release, "images")) {
+        expect(await runIn(manager, "shop_box", "cat /note")).to.equal(IMAGE_TEXT);
+      }
+      expect(await skein(manager, "stack ls")).to.include("shop");
     }
-    expect(await skein(manager, "stack ls")).to.include("shop");
-  }
 
-  /** A later default opens no port on another address, and pauses no other service for a backup. */
-  async function expectOldDefaults(manager: Machine): Promise<void> {
-    const { text } = await manager.skein("status");
-    if (!canStore(release, "publishAddress")) {
-      expect(text).to.include("swarm update --publish-addr all");
-      expect(await skein(manager, "service ls")).to.include(`advertised:${cluster.port}->3000`);
+    /** A later default opens no port on another address, and pauses no other service for a backup. */
+    async function expectOldDefaults(manager: Machine): Promise<void> {
+      const { text } = await manager.skein("status");
+      if (!canStore(release, "publishAddress")) {
+        expect(text).to.include("swarm update --publish-addr all");
+        expect(await skein(manager, "service ls")).to.include(`advertised:${cluster.port}->3000`);
+      }
+      if (canStore(release, "offsite")) {
+        const settings = JSON.stringify((await manager.request("GET /swarm")).body);
+        expect(settings.includes('coverage":"all')).to.equal(canStore(release, "coverage"));
+      }
     }
-    if (canStore(release, "offsite")) {
-      const settings = JSON.stringify((await manager.request("GET /swarm")).body);
-      expect(settings.includes('coverage":"all')).to.equal(canStore(release, "coverage"));
-    }
-  }
 
-  it("starts as a cluster, with its services, secrets and volume", async () => {
-    const { manager, worker } = cluster;
-    await Promise.all([manager.start(), worker.start()]);
-    await expectServices(manager);
-    await expectRows(manager);
-    await expectOldDefaults(manager);
-
-    await skein(manager, "service update --force --update-monitor 100ms db");
-    await expectRows(manager);
-    if (canStore(release, "offsite")) await expectIncrement(cluster);
-  });
-
-  it("is restored from a backup file", async () => {
-    const manager = await restore("cluster.bak");
-    await expectServices(manager);
-    if (!canStore(release, "volumeArchives")) return;
-
-    const archive = cluster.getPath("data.tar.gz");
-    await skein(manager, `volume restore --replace --node ${manager.name} data`, archive);
-    await expectRows(manager);
-  });
-
-  if (canStore(release, "offsite")) {
-    it("is restored from an off-site repository, with its volume", async () => {
-      const manager = await restore("offsite-copy");
+    it("starts as a cluster, with its services, secrets and volume", async () => {
+      const { manager, worker } = cluster;
+      await Promise.all([manager.start(), worker.start()]);
       await expectServices(manager);
       await expectRows(manager);
       await expectOldDefaults(manager);
-    });
-  }
 
-  if (canStore(release, "incidents")) {
-    // Only the release that recorded a step is sure to repeat it, so the exit code may be 1.
-    it("is shown from a saved incident", async () => {
-      const file = cluster.getPath("saved.incident");
-      const { text } = await cluster.manager.skein("replay", file);
-      expect(text).to.match(/^\d+ steps in .* recorded by Skein /);
-      expect(text)
-        .to.match(/^host-1 +\d/m)
-        .and.match(/^host-2 +\d/m);
-      expect(text).to.include("No invariant is broken");
-      const tasks = await skein(cluster.manager, "replay", file, "go end", "tasks");
-      for (const name of ["web.1", "shop_box.1", "db.1"]) expect(tasks).to.include(name);
+      await skein(manager, "service update --force --update-monitor 100ms db");
+      await expectRows(manager);
+      if (canStore(release, "offsite")) await expectIncrement(cluster);
     });
-  }
+
+    it("is restored from a backup file", async () => {
+      const manager = await restore("cluster.bak");
+      await expectServices(manager);
+      if (!canStore(release, "volumeArchives")) return;
+
+      const archive = cluster.getPath("data.tar.gz");
+      await skein(manager, `volume restore --replace --node ${manager.name} data`, archive);
+      await expectRows(manager);
+    });
+
+    if (canStore(release, "offsite")) {
+      it("is restored from an off-site repository, with its volume", async () => {
+        const manager = await restore("offsite-copy");
+        await expectServices(manager);
+        await expectRows(manager);
+        await expectOldDefaults(manager);
+      });
+    }
+
+    if (canStore(release, "incidents")) {
+      // Only the release that recorded a step is sure to repeat it, so the exit code may be 1.
+      it("is shown from a saved incident", async () => {
+        const file = cluster.getPath("saved.incident");
+        const { text } = await cluster.manager.skein("replay", file);
+        expect(text).to.match(/^\d+ steps in .* recorded by Skein /);
+        expect(text)
+          .to.match(/^host-1 +\d/m)
+          .and.match(/^host-2 +\d/m);
+        expect(text).to.include("No invariant is broken");
+        const tasks = await skein(cluster.manager, "replay", file, "go end", "tasks");
+        for (const name of ["web.1", "shop_box.1", "db.1"]) expect(tasks).to.include(name);
+      });
+    }
+  });
 }
 
 /** Waits until the service's first task runs, and returns the output of a script in it. */
