@@ -1,6 +1,5 @@
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { formatFeatureRelease } from "@skein/common/api/feature-releases";
-import { CAPABILITIES } from "@skein/common/model/capabilities";
 import { FEATURES, type Feature } from "@skein/common/model/features";
 import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import { COMMAND_VERSION_MIN } from "@skein/manager/store/command-version";
@@ -56,10 +55,6 @@ describe("the table of releases", () => {
         `Skein ${names[first]} or later`,
       );
     }
-  });
-
-  it("has the release that messages name for each capability", () => {
-    expect(names).to.include.members(Object.values(CAPABILITIES));
   });
 
   it("has at most one unreleased version, which adds at most one command version", () => {

@@ -11,7 +11,6 @@ import { generateStoreKey } from "@skein/common/system/crypto/store-key";
 import { readStoreKeys } from "@skein/common/system/crypto/store-key-file";
 import { isSignedByManager, signTable } from "@skein/common/system/crypto/table-signature";
 import { fetchHttpText } from "@skein/common/system/http/client";
-import { caErrorResponse } from "@skein/common/system/link/link-listener";
 import {
   createTlsNetwork,
   type TlsNetwork,
@@ -247,13 +246,6 @@ describe("expired certificates", function () {
 
     it("changes nothing on a node whose certificate is valid", async () => {
       expect(await rejoin(await issue("n1", 1), tokens.Worker)).to.include("already part of");
-    });
-
-    it("names an old manager as the cause", async () => {
-      const notFound = async () => caErrorResponse(404, "path", "nothing is served");
-      const old = await listen(open(await issue("m1", 0), { ca: notFound }));
-      const message = await rejoin(await issue("n1", 400), tokens.Worker, old);
-      expect(message).to.include("Upgrade the managers");
     });
   });
 

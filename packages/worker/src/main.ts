@@ -273,8 +273,7 @@ function shutDownWithMachine(): void {
 }
 
 async function onSigterm(): Promise<void> {
-  const asksSystemd = hasSystemd() && !process.argv.includes("--ignore-system-shutdown");
-  if (asksSystemd && (await isSystemdShuttingDown())) shutDownWithMachine();
+  if (hasSystemd() && (await isSystemdShuttingDown())) shutDownWithMachine();
   else shutDown("SIGTERM", keepTasks);
 }
 

@@ -22,6 +22,7 @@ describe("a removed switch", () => {
         false,
       ],
       ["--bind-all-virtual-addresses", { options: ["--bind-all-virtual-addresses"] }, false, false],
+      ["--ignore-system-shutdown", { options: ["--ignore-system-shutdown"] }, false, false],
       ["SKEIN_PROXY=off", { env: { SKEIN_PROXY: "off", http_proxy: "proxy:3128" } }, true, true],
       ["--acme-renewal fixed", { clusterLabels: FIXED }, false, false],
     ];

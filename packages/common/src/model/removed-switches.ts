@@ -36,6 +36,11 @@ const REMOVED_OPTIONS: readonly RemovedSwitch[] = [
     "none",
     "Publish the ports that this machine's own programs reach at 127.x.y.z.",
   ),
+  removedOption(
+    "--ignore-system-shutdown",
+    "none",
+    "Expect a shutdown of this machine to wait for its tasks' grace periods.",
+  ),
 ];
 
 const REMOVED_SWITCHES: readonly RemovedSwitch[] = [

@@ -1,7 +1,7 @@
 /**
  * A `Network` whose dials name this machine, and whose listeners admit a node's links only from the
  * machine that holds its identity (machine-guard.ts). A link that names no machine is admitted: it
- * comes from a release before 0.9.0, or only fetches data.
+ * only fetches data.
  */
 import type { Clock } from "../io/clock.ts";
 import type { Link, LinkAcceptor, LinkPath, LinkReceiver, Network } from "../io/network.ts";

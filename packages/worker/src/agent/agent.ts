@@ -64,7 +64,7 @@ export class Agent implements Machine<AgentInput, AgentEffect> {
   private readonly files = new TaskFileCache();
   private readonly departure = new AgentShutdown();
   private readonly starts: TaskStartLimiter;
-  /** Absent if turned off, and in the recordings of releases up to 0.2.0. */
+  /** Absent if turned off. */
   private readonly restarts: LocalRestarts | undefined;
   private left = false;
   private isOutdated = false; // The node's description changed after the last hello.

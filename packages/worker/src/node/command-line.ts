@@ -31,7 +31,6 @@ const PROGRAM: DaemonUsage = {
       name: "--keep-tasks",
       about: "keep tasks running on exit, for the next worker to adopt",
     },
-    { name: "--ignore-system-shutdown", about: "do not ask systemd why it sends SIGTERM" },
     { name: "--name", value: "NAME", about: "name of the node (the hostname)" },
     {
       name: "--advertise-addr",

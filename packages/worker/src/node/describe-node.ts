@@ -2,7 +2,7 @@
 
 import os from "node:os";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { type Capability } from "@skein/common/model/capabilities";
+import { type Capability, COMMON_CAPABILITIES } from "@skein/common/model/capabilities";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import { type NodeDescription } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -45,19 +45,13 @@ function listWorkerCapabilities(config: NodeConfig, restartsLocally: boolean): r
   const announced: Partial<Record<Capability, boolean>> = {
     leases: HAS_PROCFS,
     "internal-networks": HAS_PROCFS && !usesSharedLoopback(config),
-    "loopback-ports": true,
-    prefetch: true,
-    "http-labels": true,
-    "password-paths": true,
-    "ingress-settings": true,
-    "volume-options": true,
-    "extended-mounts": true,
     "local-files": config.local,
     "local-restarts": restartsLocally && !config.local,
     "live-restore": findOwnInstallation() !== undefined,
     "volume-mounts": checkVolumeMountSupport() === undefined,
   };
-  return Object.entries(announced).flatMap(([name, isAnnounced]) => (isAnnounced ? name : []));
+  const own = Object.entries(announced).flatMap(([name, isAnnounced]) => (isAnnounced ? name : []));
+  return [...own, ...COMMON_CAPABILITIES];
 }
 
 /** The leader would refuse the whole description for one long text. */

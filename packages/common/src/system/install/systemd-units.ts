@@ -145,7 +145,6 @@ RequiresMountsFor=${quoteForUnit(settings.dataDir)} ${quoteForUnit(runFile)}
   const timeout = `TimeoutStopSec=${SHUTDOWN_TIMEOUT_MS / 1000}`;
   const script = join(directory, "current", STOP_TASKS_PATH);
   const stop = [process.execPath, "--", script, settings.dataDir];
-  const isIgnored = settings.options.includes("--ignore-system-shutdown");
   return {
     [SHUTDOWN_UNIT_NAME]: `# Written by skein install. Change it with: systemctl edit skein-shutdown
 [Unit]
@@ -157,7 +156,8 @@ ${needs}
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=/bin/true
-${isIgnored ? "" : `ExecStop=-${formatCommand(stop)}\n`}${timeout}
+ExecStop=-${formatCommand(stop)}
+${timeout}
 `,
     [SYSTEMD_UNIT_NAME]: `# Written by skein install. Change it with: systemctl edit skein
 [Unit]

@@ -3,7 +3,7 @@ import * as v from "valibot";
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { decodeJson } from "../../schema.ts";
 
-/** Clients look for these words in a manager's error, also in that of an earlier release. */
+/** Clients look for these words in a manager's error. */
 export const WRONG_PASSPHRASE = "the passphrase does not open";
 
 type ResticErrorKind =

@@ -32,7 +32,7 @@ const messageSchema = v.variant("kind", [
     kind: v.literal("ready"),
     plan: v.picklist(TRANSFER_PLANS),
     sequence: count,
-    /** Of its newest snapshot. Absent before 0.14.6. */
+    /** Of its newest snapshot. Absent if that is from before 0.14.6. */
     sequences: sequencesSchema,
   }),
   v.object({ kind: v.literal("end") }),

@@ -1,6 +1,6 @@
 /** Small changes to a set's row, and the command that stores them. */
 import type { NodeId } from "@skein/common/ids";
-import { formatCapabilityRelease, hasCapability } from "@skein/common/model/capabilities";
+import { hasCapability } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
 import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
@@ -75,7 +75,7 @@ export function findNodeFault(view: ClusterView, place: Place): string | undefin
   if (node === undefined) return `node ${place.nodeName} was removed`;
   if (node.status.state === "down") return `node ${nodeName(node)} is down`;
   if (runsVolumeJobs(node)) return undefined;
-  return `node ${nodeName(node)} needs ${formatCapabilityRelease("volume-jobs")}`;
+  return `node ${nodeName(node)} cannot copy volumes, because that needs Linux`;
 }
 
 /** Lists a standby among the retired copies. One without a snapshot holds nothing to keep. */
