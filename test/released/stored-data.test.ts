@@ -15,7 +15,6 @@ import {
   LAST_RELEASE,
   needRelease,
   RELEASES,
-  type Release,
 } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
@@ -99,7 +98,7 @@ for (const release of TESTED) {
       expect(await skein(manager, "stack ls")).to.include("shop");
     }
 
-    /** A later default opens no port on another address, and pauses no other service for a backup. */
+    /** No later default opens a port on another address, or pauses a service for a backup. */
     async function expectOldDefaults(manager: Machine): Promise<void> {
       const { text } = await manager.skein("status");
       if (!canStore(release, "publishAddress")) {
