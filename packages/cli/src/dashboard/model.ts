@@ -316,18 +316,23 @@ export class DashboardModel {
     return this.tracker.rows("nodes").get(id)?.name ?? id;
   }
 
+  /** Remembers a leader that was replaced. Returns since when `leader` leads, or none does. */
+  #noteLeader(leader: string | undefined, now: number): number {
+    const before = this.tracker.cluster;
+    if (leader === before.leader) return before.leaderSince;
+    if (before.leader !== undefined) this.#previousLeader = { id: before.leader, until: now };
+    return now;
+  }
+
   /** Derives the managers' rows and the cluster's row from all reports. */
   #updateSummary(now: number): void {
     const reports = [...this.#reports.values()];
     const newest = reports.toSorted((a, b) => b.raft.term - a.raft.term || b.at - a.at)[0]?.raft;
     const voters = newest?.voters ?? [];
     this.#updateManagers(voters);
-    const { name, local, load, ...before } = this.tracker.cluster;
+    const { name, local, load } = this.tracker.cluster;
     const leader = newest && this.#findLeader(newest);
-    if (before.leader !== undefined && leader !== before.leader) {
-      this.#previousLeader = { id: before.leader, until: now };
-    }
-    const leaderSince = leader === before.leader ? before.leaderSince : now;
+    const leaderSince = this.#noteLeader(leader, now);
     const unobserved = voters.filter(
       (id) => !this.#isResponding(id) && (!this.#reports.has(id) || this.#isReachedByOthers(id)),
     );

@@ -75,47 +75,9 @@ function beginScreen({ watch, json }: StatusFlags): void {
 }
 
 async function status(flags: StatusFlags): Promise<void> {
-  const what = "show the status";
   const local = findLocalCluster(flags);
   try {
-    const api = await connectApi(flags, what);
-    // A manager process may outlive a worker that keeps exiting, and respond as if all were well.
-    const [socket] = api.endpoints;
-    const failure = typeof socket === "string" ? describeOwnNodeFailure(socket) : undefined;
-    if (failure !== undefined) printNotice(`! ${failure}`);
-    const response = await pollUntil(() => fetchBestStatus(api, local, what), {
-      timeoutMs: flags.json || flags.watch ? 0 : ELECTION_WAIT_MS,
-      intervalMs: READY_POLL_MS,
-      isDone: (best) => !isElecting(best, local),
-    });
-    const notices = local === undefined ? [] : await fetchLauncherNotices(local);
-    const dashboard = local && findRunningDashboard(local.stateDir)?.url;
-    const withoutLeader = local ? undefined : await fetchLeaderlessTasks(api, response);
-    if (flags.json === true) {
-      const optional = { ...(dashboard && { dashboard }), ...(withoutLeader && { withoutLeader }) };
-      return printJson({ ...response, launcher: notices, ...optional });
-    }
-    if (isNonManagerStatus(response)) {
-      printText(formatNonManagerStatus(response));
-      const own = listOwnProblems(response);
-      await printProblems(
-        api,
-        local ? await applyLocalRemedies(local, flags, own, undefined) : own,
-      );
-      return printLeaderlessTasks(withoutLeader);
-    }
-    const problems = local
-      ? await applyLocalRemedies(local, flags, response.problems, response)
-      : response.problems;
-    beginScreen(flags);
-    showStatus(response, local !== undefined);
-    printLeaderlessTasks(withoutLeader);
-    if (problems.length + notices.length > 0) print("");
-    for (const line of notices) printText(`${colours.yellow("!")} ${line}`);
-    await printProblems(api, problems);
-    for (const { note, remedy } of response.notes ?? [])
-      ["", `Note: ${note}`, `  ${remedy}`].forEach(print);
-    if (dashboard !== undefined) printText(`\nDashboard: ${dashboard}`);
+    await showFromApi(flags, local);
   } catch (error) {
     // No manager responds, so show what this machine knows about its local cluster.
     if (!(error instanceof CommandError) || local === undefined) throw error;
@@ -124,6 +86,48 @@ async function status(flags: StatusFlags): Promise<void> {
     showWithoutManagers(local, flags);
     process.exitCode = 1;
   }
+}
+
+async function showFromApi(flags: StatusFlags, local: LocalCluster | undefined): Promise<void> {
+  const what = "show the status";
+  const api = await connectApi(flags, what);
+  // A manager process may outlive a worker that keeps exiting, and respond as if all were well.
+  const [socket] = api.endpoints;
+  const failure = typeof socket === "string" ? describeOwnNodeFailure(socket) : undefined;
+  if (failure !== undefined) printNotice(`! ${failure}`);
+  const response = await pollUntil(() => fetchBestStatus(api, local, what), {
+    timeoutMs: flags.json || flags.watch ? 0 : ELECTION_WAIT_MS,
+    intervalMs: READY_POLL_MS,
+    isDone: (best) => !isElecting(best, local),
+  });
+  const notices = local === undefined ? [] : await fetchLauncherNotices(local);
+  const dashboard = local && findRunningDashboard(local.stateDir)?.url;
+  const withoutLeader = local ? undefined : await fetchLeaderlessTasks(api, response);
+
+  if (flags.json === true) {
+    const optional = { ...(dashboard && { dashboard }), ...(withoutLeader && { withoutLeader }) };
+    return printJson({ ...response, launcher: notices, ...optional });
+  }
+
+  if (isNonManagerStatus(response)) {
+    printText(formatNonManagerStatus(response));
+    const own = listOwnProblems(response);
+    await printProblems(api, local ? await applyLocalRemedies(local, flags, own, undefined) : own);
+    return printLeaderlessTasks(withoutLeader);
+  }
+
+  const problems = local
+    ? await applyLocalRemedies(local, flags, response.problems, response)
+    : response.problems;
+  beginScreen(flags);
+  showStatus(response, local !== undefined);
+  printLeaderlessTasks(withoutLeader);
+  if (problems.length + notices.length > 0) print("");
+  for (const line of notices) printText(`${colours.yellow("!")} ${line}`);
+  await printProblems(api, problems);
+  for (const { note, remedy } of response.notes ?? [])
+    ["", `Note: ${note}`, `  ${remedy}`].forEach(print);
+  if (dashboard !== undefined) printText(`\nDashboard: ${dashboard}`);
 }
 
 /** In a local cluster every manager was queried, so a stale response means that none leads yet. */

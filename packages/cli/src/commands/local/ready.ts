@@ -99,6 +99,11 @@ export async function printClusterReady(
   if (joined.length > 0) print(`Joined machines: ${ready} of ${joined.length} ready.`);
   if (dashboard?.ok === true) printDashboard(dashboard.value, flags);
   await printExposure(api, { stateDir, file }, flags);
+  await printNextSteps({ ...file, nodes }, flags);
+}
+
+/** `file` has only the nodes that are ready. */
+async function printNextSteps(file: ClusterFile, flags: ReadyFlags): Promise<void> {
   const context = getSelectedContextName({});
   if (context !== undefined) {
     print(colours.yellow(`Commands go to context ${context} until you run the eval line below.`));
@@ -111,7 +116,7 @@ export async function printClusterReady(
     const isWide = line.length + why.length > (process.stdout.columns || LINE_COLUMNS);
     print(`${line}${isWide ? "" : colours.dim(why)}`);
   }
-  for (const line of await nextCommands({ ...file, nodes })) print(`  ${line}`);
+  for (const line of await nextCommands(file)) print(`  ${line}`);
   printText("\nTo run a project of your own, in its directory: skein run .\n");
 }
 

@@ -39,13 +39,8 @@ export function planPort(
   if (REACH_FLAGS.some((flag) => flag in flags) || flags.mode?.endsWith("Job"))
     return { options: [], note: "" };
 
-  const guess = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
-  const target = Number(guess ?? findDefaultPort());
-  const isGuessed = guess !== undefined;
-  const maySetVariable = kind !== "dockerfile";
-  const mayBeInFile = !isGuessed && "envFile" in flags;
-  const variable = maySetVariable && !mayBeInFile ? ["-e", `PORT=${target}`] : [];
-  const note = `\nNo port is published. To reach a server, add -p 8080:${guess ?? "PORT"}.`;
+  const { tentative, variable, note } = guessPort(line, flags, { port, kind });
+  const { port: target, isGuessed } = tentative;
   if (!isLocal) return { options: isGuessed ? variable : [], note };
   // The command is only suggested, and would run without a correction.
   if (kind === "guess" && !isGuessed) return { options: [], note };
@@ -58,10 +53,35 @@ export function planPort(
   const mayEnd = (flags.restartCondition ?? "any") !== "any";
   if (mayEnd) return isGuessed ? published : { options: variable, note };
 
-  const tentative = { port: target, isGuessed, maySetVariable };
   // Without a correction, a worker would never count as running.
   if (flags.detach && !isGuessed) return { options: variable, note: DETACHED_NOTE, tentative };
   return { ...published, tentative };
+}
+
+interface PortGuess {
+  readonly tentative: TentativePort;
+  /** The options that set `PORT`. None if the image or an env file may set it. */
+  readonly variable: readonly string[];
+  /** For a service that publishes no port. */
+  readonly note: string;
+}
+
+/** A `PORT` in the user's options wins over the project's port, and that over the default. */
+function guessPort(
+  line: RunLine,
+  flags: PortFlags,
+  { port, kind }: { port: string | undefined; kind: string },
+): PortGuess {
+  const guess = /\bPORT=(\d+)/.exec(line.options.join(" "))?.[1] ?? port;
+  const target = Number(guess ?? findDefaultPort());
+  const isGuessed = guess !== undefined;
+  const maySetVariable = kind !== "dockerfile";
+  const mayBeInFile = !isGuessed && "envFile" in flags;
+  return {
+    tentative: { port: target, isGuessed, maySetVariable },
+    variable: maySetVariable && !mayBeInFile ? ["-e", `PORT=${target}`] : [],
+    note: `\nNo port is published. To reach a server, add -p 8080:${guess ?? "PORT"}.`,
+  };
 }
 
 /** No task can bind a port that a program has on all addresses, as a development server may. */

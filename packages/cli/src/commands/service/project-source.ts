@@ -38,42 +38,57 @@ const IMAGE: SourceChoice = { source: "image" };
 const BUNDLE: SourceChoice = { source: "bundle" };
 const SNAPSHOT: SourceChoice = { source: "snapshot" };
 
-/** The first case that fits decides. */
+/** Here and below, the first case that fits decides. */
 export function chooseProjectSource(facts: SourceFacts): SourceChoice {
-  const { kind, isLocal, packages, hasBuild, existing, containerOption } = facts;
-  const isNode = kind === "node";
+  const { kind, packages, existing, containerOption } = facts;
   if (kind === "dockerfile") return IMAGE;
   if (kind === "static") return BUNDLE;
-
-  // Packages that are installed here may be compiled for another machine than a remote node.
-  const isPortable = !hasBuild && !facts.hasDependencies && packages !== "missing";
-  if (!isLocal) return isNode && !isPortable ? IMAGE : BUNDLE;
+  if (!facts.isLocal) return chooseRemoteSource(facts);
 
   if (packages === "missing") {
     const note = "Its packages are not all installed here, so it runs as an image.";
-    return isNode ? { source: "image", note } : BUNDLE;
+    return kind === "node" ? { source: "image", note } : BUNDLE;
   }
 
-  const isNodeUnbundled = isNode && (hasBuild || packages === "elsewhere");
-  if (isNodeUnbundled && containerOption !== undefined)
+  if (isNodeAppBeyondBundle(facts) && containerOption !== undefined)
     return { source: "image", note: `It runs as an image, because of ${containerOption}.` };
 
-  if (existing === "image" && isNode)
+  if (existing === "image" && kind === "node")
     return { source: "image", note: "The service stays an image until you remove it." };
 
-  if (!facts.hasSnapshots) {
-    const note = "To use the packages that are installed here, run skein down and skein up.";
-    if (isNodeUnbundled) return { source: "image", note };
-    return facts.needsEnvironment ? { source: "bundle", note } : BUNDLE;
-  }
+  return facts.hasSnapshots ? chooseWithSnapshots(facts) : chooseWithoutSnapshots(facts);
+}
 
-  if (existing === "snapshot") return SNAPSHOT;
-  const needsThisMachine = isNodeUnbundled || packages === "elsewhere" || facts.needsEnvironment;
-  if (existing === "bundle") {
+/** Packages that are installed here may be compiled for another machine than a remote node. */
+function chooseRemoteSource(facts: SourceFacts): SourceChoice {
+  if (facts.kind !== "node") return BUNDLE;
+  const isPortable = !facts.hasBuild && !facts.hasDependencies && facts.packages !== "missing";
+  return isPortable ? BUNDLE : IMAGE;
+}
+
+function chooseWithoutSnapshots(facts: SourceFacts): SourceChoice {
+  const note = "To use the packages that are installed here, run skein down and skein up.";
+  if (isNodeAppBeyondBundle(facts)) return { source: "image", note };
+  return facts.needsEnvironment ? { source: "bundle", note } : BUNDLE;
+}
+
+function chooseWithSnapshots(facts: SourceFacts): SourceChoice {
+  if (facts.existing === "snapshot") return SNAPSHOT;
+
+  const needsThisMachine =
+    isNodeAppBeyondBundle(facts) || facts.packages === "elsewhere" || facts.needsEnvironment;
+  if (facts.existing === "bundle") {
     const note = "The service stays a bundle until you remove it.";
     return needsThisMachine ? { source: "bundle", note } : BUNDLE;
   }
-  return needsThisMachine || !facts.fitsBundle() ? SNAPSHOT : BUNDLE;
+
+  if (needsThisMachine) return SNAPSHOT;
+  return facts.fitsBundle() ? BUNDLE : SNAPSHOT;
+}
+
+/** The app needs more than its directory holds: a build, or packages that are elsewhere. */
+function isNodeAppBeyondBundle({ kind, hasBuild, packages }: SourceFacts): boolean {
+  return kind === "node" && (hasBuild || packages === "elsewhere");
 }
 
 /**

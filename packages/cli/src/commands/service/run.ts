@@ -182,11 +182,10 @@ async function start(line: RunLine, flags: RunFlags): Promise<Started> {
   return createOrUpdate((await buildImage(api, build, flags)).Pinned, line, { ...flags, name });
 }
 
-async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Promise<Started> {
-  const what = `create service ${flags.name ?? ""}`.trimEnd();
-  const api = await connectApi(flags, what);
+function buildRunSpec(image: string, line: RunLine, flags: RunFlags): SpecJson {
   const spec = createServiceSpec(image, line.command, flags.name ?? "");
   applyCreateFlags(spec, flags);
+
   const isLocal = findLocalCluster(flags) !== undefined;
   const source = flags.project?.directory ?? flags.build ?? flags.bundle;
   // A deployment to servers must give the same spec from any checkout.
@@ -196,6 +195,13 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
     addShellPath(spec);
     if (flags.bundle !== undefined) keepEnvironmentLocal(spec, line.command[0] ?? "");
   }
+  return spec;
+}
+
+async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Promise<Started> {
+  const what = `create service ${flags.name ?? ""}`.trimEnd();
+  const api = await connectApi(flags, what);
+  const spec = buildRunSpec(image, line, flags);
   (await resolveSecretConfigFlags(api, flags, what))(spec);
   const created = await tryCallRoute(api, "POST /services/create", { body: spec });
   if (created.ok) {

@@ -41,23 +41,16 @@ export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
 
   // The cluster judges a deployment together with the updates by hand that have joined it.
   const isJoined = end.kind === "changed" && read.ok && followsJoin(read.value, revision);
-  const error = isJoined ? undefined : first;
-  const seen = error instanceof ConvergeError ? error : undefined;
+  const error = isJoined ? undefined : (first ?? undefined);
   const polled = read.ok ? read.value : undefined;
-  const failure = polled && findRevision(polled.state, revision)?.Failure;
   if (polled && !wait.quiet && hasChanges(wait))
     describeSuperseded(polled.state, revision).forEach(printNotice);
 
   // A rollback is never rolled back. This one wrote no revision, so the failure is not its own.
-  if (wait.isRollback && failure?.undo) {
-    if (seen) throw await reportFailure(wait, toSeenFailure(seen), undefined, seen);
-    if (error) throw error;
-    return;
-  }
+  const recorded = polled && findRevision(polled.state, revision)?.Failure;
+  if (wait.isRollback && recorded?.undo) return throwIfFailed(wait, error, undefined);
 
-  if (failure?.undo || (failure && !error)) throw await reportFailure(wait, failure, polled, seen);
-  if (seen) throw await reportFailure(wait, toSeenFailure(seen, failure), polled, seen);
-  if (error) throw error;
+  await throwIfFailed(wait, error, polled);
   if (!read.ok) {
     const { message } = toCommandError(read.error, `watch stack ${stack}`);
     throw new CommandError(`${message}\nThe change was accepted. ${GOES_ON}`);
@@ -79,6 +72,23 @@ function followsJoin({ state, patience }: PolledStack, number: number): boolean 
   const own = findRevision(state, number);
   if (!own?.Started || isReplaced(state, number)) return false;
   return own.Outcome !== "deploying" || patience === "full";
+}
+
+/**
+ * `error` is what this command saw while it waited, and `polled` is what the cluster recorded. The
+ * first case that fits decides which is reported.
+ */
+async function throwIfFailed(
+  wait: DeploymentWait,
+  error: CommandError | undefined,
+  polled: PolledStack | undefined,
+): Promise<void> {
+  const recorded = polled && findRevision(polled.state, wait.response.Revision)?.Failure;
+  const seen = error instanceof ConvergeError ? error : undefined;
+  if (recorded?.undo) throw await reportFailure(wait, recorded, polled, seen);
+  if (seen) throw await reportFailure(wait, toSeenFailure(seen, recorded), polled, seen);
+  if (error) throw error;
+  if (recorded) throw await reportFailure(wait, recorded, polled, undefined);
 }
 
 /** The deployment before this one can fail while this one waits for a migration. */

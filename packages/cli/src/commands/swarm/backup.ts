@@ -105,16 +105,31 @@ function runBackup(
   if (to === undefined && flags.credentialsFile !== undefined) {
     command.error("--credentials-file needs --to");
   }
-  if ((to ?? now ?? coverage) !== undefined) {
-    const local = path ?? flags.keep ?? flags.dir ?? flags.status ?? flags.verify;
-    if ((local ?? (to === undefined ? flags.schedule : undefined)) !== undefined) {
-      command.error(
-        "--coverage, --to and --now cannot be combined with a file, local schedule options, --status or --verify",
-      );
-    }
-    return to === undefined ? backUpOffsiteNow(flags) : configureOffsite(to, flags);
+
+  const isOffsite = [to, now, coverage].some(isGiven);
+  if (!isOffsite) return runOtherMode(command, path, flags);
+
+  // With --to, the schedule is that of the off-site backups.
+  const localSchedule = to === undefined ? flags.schedule : undefined;
+  if ([path, flags.keep, flags.dir, flags.status, flags.verify, localSchedule].some(isGiven)) {
+    command.error(
+      "--coverage, --to and --now cannot be combined with a file, local schedule options, --status or --verify",
+    );
   }
-  const isSetting = (flags.schedule ?? flags.keep ?? flags.dir) !== undefined;
+  return to === undefined ? backUpOffsiteNow(flags) : configureOffsite(to, flags);
+}
+
+function isGiven(option: unknown): boolean {
+  return option !== undefined;
+}
+
+/** Runs the one mode that was given: a file, a local schedule, `--status` or `--verify`. */
+function runOtherMode(
+  command: SkeinCommand,
+  path: string | undefined,
+  flags: BackupFlags,
+): Promise<void> {
+  const isSetting = [flags.schedule, flags.keep, flags.dir].some(isGiven);
   const modes = [path !== undefined, isSetting, flags.status, flags.verify].filter(Boolean);
   if (modes.length === 0) command.error("missing required argument 'file'");
   if (modes.length > 1)

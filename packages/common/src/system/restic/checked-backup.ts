@@ -141,8 +141,8 @@ async function repair<Sent>(
 
   const isIntact = corrupt === 0 && !(await findDamage(restic, ["check"]));
   const { lost = [], suspect = [] } = isIntact ? {} : await triageSnapshots(restic, corrupt > 0);
-  const lostCount = corrupt + lost.length;
-  const loss = `lost ${lostCount === 0 ? "none" : lostCount} of its snapshots${describeTimes(lost)}`;
+  const count = corrupt + lost.length;
+  const loss = `lost ${count === 0 ? "none" : count} of its snapshots${describeTimes(lost)}`;
   const doubt = `. A later day's check may give up ${suspect.length}${describeTimes(suspect)}`;
   backup.onLoss(`${DAMAGED}, and ${loss}${suspect.length > 0 ? doubt : ""}`);
 
