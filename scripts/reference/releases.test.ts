@@ -1,6 +1,4 @@
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
-import { formatFeatureRelease } from "@skein/common/api/feature-releases";
-import { FEATURES, type Feature } from "@skein/common/model/features";
 import { PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import { COMMAND_VERSION_MIN } from "@skein/manager/store/command-version";
 import { expect } from "chai";
@@ -39,22 +37,6 @@ describe("the table of releases", () => {
       listed.map(({ COMMAND_VERSION }) => COMMAND_VERSION),
       remedy,
     ).to.deep.equal(RELEASED_BUILDS.map(({ commandVersion }) => commandVersion));
-  });
-
-  const names = RELEASES.map(({ version, build = 1 }) =>
-    build === 1 ? version : `${version} build ${build}`,
-  );
-
-  it("agrees with the release that messages name for each feature", () => {
-    for (const [feature, version] of Object.entries(FEATURES)) {
-      const first = RELEASES.findIndex(
-        ({ formats }) => (formats["COMMAND_VERSION"] ?? 0) >= version,
-      );
-      const named = formatFeatureRelease(feature as Feature);
-      expect(named, "Add the release to feature-releases.ts").to.equal(
-        `Skein ${names[first]} or later`,
-      );
-    }
   });
 
   it("has at most one unreleased version, which adds at most one command version", () => {

@@ -55,7 +55,11 @@ export const RELEASES: readonly Release[] = [
   { version: "0.14.6", formats: { COMMAND_VERSION: 15, STEP_FORMAT: 3 } },
   { version: "0.15.0", formats: { COMMAND_VERSION: 16 } },
   { version: "0.16.0", formats: { COMMAND_VERSION: 17 } },
-  { version: "0.17.0", formats: {}, features: [] },
+  {
+    version: "0.17.0",
+    formats: { COMMAND_VERSION: 18 },
+    features: ["An update of a node keeps its labels `skein.volume.*`"],
+  },
 ];
 
 /** The formats of the last of these releases. */

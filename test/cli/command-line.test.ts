@@ -175,7 +175,6 @@ describe("an --env-file among the arguments", function () {
   const link = join(shell.home, "a link");
   const entries = {
     "bin/skein": [SKEIN],
-    "bin/skein.mjs": [`${SKEIN}.mjs`],
     "a link to bin/skein, as npm and skein install create": [link],
   };
   before(() => symlinkSync(SKEIN, link));

@@ -126,6 +126,7 @@ describe("dashboard: daily work", () => {
       wall: 0,
       diskBytes: 10,
       diskFreeBytes: 4,
+      diskLevel: "enough",
       plane: "",
       limits: [],
       lacks: {},
@@ -154,7 +155,7 @@ describe("dashboard: daily work", () => {
       return usage.machines["m1"]?.cpu && usage;
     });
     const basics = { build: "0.2.0", disk: { used: 6, total: 10 } };
-    const missing = "earlier release of Skein (run skein upgrade)";
+    const missing = "not reported";
     expect(machines).to.deep.equal({
       m1: { ...basics, cpu: { used: 3, total: 4 }, memory: { used: 2, total: 8 } },
       w1: { ...basics, missing },

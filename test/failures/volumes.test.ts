@@ -1,12 +1,15 @@
 /** A service stays with its volume, and follows it when it is moved. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { textAt } from "@skein/cli/api/json-path";
+import { listAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { useCluster } from "./support/suite.ts";
 
-const FILL = "head -c 20000000 /dev/urandom >big; chmod 640 big; ln big hard; ln -s big soft";
+/** A move keeps times to the microsecond. */
+const FILL =
+  "head -c 20000000 /dev/urandom >big; chmod 640 big; ln big hard; ln -s big soft; " +
+  "touch -h -d @1700000000.123456 big soft";
 const LOOK = "cd /data; sha256sum big; stat -c '%N %a %u %g %h %y' *";
 
 describe("a service with a local volume", function volumes() {
@@ -45,6 +48,13 @@ describe("a service with a local volume", function volumes() {
     await until(30_000, "db runs", async () => (await cluster().running("db")).length === 1);
     expect(await until(30_000, "db runs a command", () => inside(LOOK))).to.equal(files);
   };
+  const discardRetired = async (volume: string) => {
+    const { body } = await cluster().request("GET /skein/v1/volume-sets");
+    const sets = listAt(body, "sets").filter((set) => listAt(set, "volumes").includes(volume));
+    for (const copy of sets.flatMap((set) => listAt(set, "retired"))) {
+      await cluster().skein("volume", "discard", volume, "--copy", textAt(copy, "id"), "--yes");
+    }
+  };
   let files: string;
 
   before("data on worker-1", async () => {
@@ -73,7 +83,7 @@ describe("a service with a local volume", function volumes() {
   it("is not moved if its running service would not follow it", async () => {
     const { code, err } = await cluster().attempt("volume", "move", "cachedata", "worker-2");
     expect(code).to.equal(1);
-    expect(err).to.match(/it is in use|does not stay with its volumes/);
+    expect(err, err).to.match(/does not stay with its volumes/);
   });
 
   it("does not replace the target's empty volume unasked while it runs", async () => {
@@ -88,21 +98,15 @@ describe("a service with a local volume", function volumes() {
   it("follows its volume off a drained node, and finds the same files", async () => {
     await cluster().skein("node", "update", "--availability", "drain", "worker-1");
     await waitsBecause("drain");
-    // Only the move of an unused volume keeps times to the nanosecond.
-    const id = textAt((await cluster().request("GET /nodes/worker-1")).body, "ID");
-    await until(30_000, "the node no longer runs db", async () => {
-      const path = `/skein/v1/nodes/${id}/volume?name=dbdata&check=true`;
-      return (await cluster().request(`GET ${path}`)).status === 204;
-    });
     expect(await refusal("move", "dbdata", "worker-2")).to.contain("use --replace");
     await cluster().skein("volume", "move", "--replace", "dbdata", "worker-2");
     await until(30_000, "db runs", async () => (await cluster().running("db")).length === 1);
     expect(await inside(LOOK)).to.equal(files);
     expect(await cluster().skein("volume", "ls")).to.match(/dbdata +db.1 +worker-2/);
-    const original = await cluster().request("GET /volumes/dbdata", {
-      node: cluster().node("worker-1"),
-    });
-    expect(original.status).to.equal(404);
+    const original = await findDirectory("dbdata", "worker-1");
+    expect(readFileSync(join(original, "big"))).to.have.length(20_000_000);
+    await discardRetired("dbdata");
+    expect(existsSync(original)).to.equal(false);
   });
 
   it("is backed up, and restored on another node with the same files", async () => {
@@ -122,6 +126,7 @@ describe("a service with a local volume", function volumes() {
     await cluster().skein("volume", ...elsewhere, "--replace");
     expect(await cluster().skein("volume", "ls")).to.match(/dbdata +db.1 +worker-1/);
     await cluster().skein("volume", "move", "--replace", "dbdata", "worker-2");
+    await discardRetired("dbdata");
     await cluster().skein("scale", "db=1");
     expect(await until(30_000, "db runs a command", () => inside(LOOK))).to.equal(files);
   });
@@ -228,6 +233,47 @@ describe("a service with a local volume", function volumes() {
     const pruned = await cluster().skein("volume", "prune", "--all", "--yes", "--json");
     expect(JSON.parse(pruned)).to.deep.equal({ removed: ["one", "two"] });
     expect(await cluster().skein("volume", "prune", "--all")).to.contain("Deleted: nothing");
+  });
+
+  it("moves a volume that no service has used, or says how else to move it", async () => {
+    const create = async (body: object) =>
+      textAt(
+        (await cluster().request("POST /volumes/create", { ...on("worker-1"), body })).body,
+        "Name",
+      );
+    const fill = async (name: string) =>
+      writeFileSync(join(await findDirectory(name, "worker-1"), "file"), name);
+    const read = async (name: string, node: string) =>
+      readFileSync(join(await findDirectory(name, node), "file"), "utf8");
+    const move = (name: string) => ["move", "--from", "worker-1", name, "worker-2"];
+
+    await fill(await create({ Name: "filled" }));
+    const anonymous = await create({});
+    await fill(anonymous);
+    await create({ Name: "empty" });
+    const DriverOpts = { type: "none", o: "bind", device: cluster().stateDir };
+    await create({ Name: "bound", DriverOpts });
+
+    await cluster().skein("volume", ...move("filled"));
+    for (const node of ["worker-1", "worker-2"])
+      expect(await read("filled", node)).to.equal("filled");
+    await discardRetired("filled");
+    expect(await refusal(...move("bound"))).to.contain("copy them yourself");
+
+    for (const name of ["empty", anonymous]) {
+      const advice = (await refusal(...move(name))).match(/(?<=^ +skein ).*/gm) ?? [];
+      expect(advice).to.have.length(2);
+      const file = join(cluster().stateDir, `${name}.tar.gz`);
+      for (const line of advice) await cluster().skein(...line.split(" ").slice(0, -1), file);
+    }
+    expect(await read(anonymous, "worker-2")).to.equal(anonymous);
+    expect(await cluster().skein("volume", "ls", "--all")).not.to.contain("missing");
+
+    for (const name of ["empty", anonymous]) {
+      for (const node of ["worker-1", "worker-2"])
+        await cluster().skein("volume", "rm", "--node", node, name);
+    }
+    await cluster().skein("volume", "rm", "filled", "bound");
   });
 
   it("shows the size of each node's volumes", async () => {

@@ -163,13 +163,8 @@ class Bench {
     await create("POST /skein/v1/clients", CLIENT);
     await create("POST /skein/v1/alerts", { url: "https://hooks.example/a" });
     const worker = this.#cluster.store.view.nodes.list().find(({ manager }) => !manager);
-    const spec = {
-      Role: "worker",
-      Availability: "active",
-      Labels: { "skein.volume.volume": "a.1" },
-    };
-    await create(`POST /nodes/${worker?.id}/update`, spec, {
-      query: { version: String(worker?.version) },
+    await create("POST /skein/v1/volumes/volume/claim", undefined, {
+      query: { node: worker?.id ?? "" },
     });
     for (const command of ["true", "false"]) {
       const services = { app: { image: "host", command, deploy: { replicas: 0 } } };

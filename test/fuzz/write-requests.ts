@@ -209,6 +209,7 @@ export function writeRequests(
     ],
     "DELETE /skein/v1/alerts/{id}": [{ id: "webhook" }],
     "POST /skein/v1/rebalance": [{ query: { service: "service", apply: "true", max: "1" } }],
+    "POST /skein/v1/volumes/{id}/claim": [{ id: "restored", query: { node: "manager-1" } }],
     "POST /skein/v1/volumes/{id}/retire": [
       {
         id: "volume",

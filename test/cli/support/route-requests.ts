@@ -78,6 +78,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /skein/v1/rebalance": [200],
   "GET /skein/v1/nodes/{id}/drain": [200, node],
   "GET /skein/v1/volumes": [200],
+  "POST /skein/v1/volumes/{id}/claim": [404, { ...missing, query: "node=missing" }],
   "POST /skein/v1/volumes/{id}/retire": [404, { ...missing, query: "node=missing" }],
   "GET /skein/v1/volume-sets": [200, local],
   "GET /skein/v1/migrations": [200, { query: "volumes=missing&since=1" }],

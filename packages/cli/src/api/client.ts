@@ -28,7 +28,7 @@ export interface ApiCallError {
   /** The HTTP status, or 0 if the API could not be reached. */
   readonly status: number;
   readonly message: string;
-  /** Absent in the responses of 0.2.0 and of Docker. */
+  /** Absent without a response, and in those of Docker. */
   readonly code?: string;
   readonly isTimeout?: boolean;
 }

@@ -18,7 +18,7 @@ const READ_CONFIG_MS = 10_000;
 export const NO_RELAY_MARKER = "skein-socket ";
 
 /**
- * Runs the relay. Without one, as up to 0.2.0, it prints a socket to forward to, and waits. Both
+ * Runs the relay. If skein does not run, it prints a socket to forward to, and waits. Both
  * end when this process does, even by SIGKILL, because ssh's input is then closed.
  */
 const REMOTE_SCRIPT = [

@@ -186,6 +186,6 @@ async function listCertificates(watch: Watch): Promise<ResourceList> {
     const name = isAutomatic ? id.slice(CERTIFICATE_SECRET_PREFIX.length) : id;
     return { id, name, type: isAutomatic ? "automatic" : "manual", at: expiries.get(id), usedBy };
   });
-  const note = "No expiry is known: no certificate is issued yet, or the manager needs an upgrade.";
+  const note = "No expiry is known: no certificate is issued yet.";
   return { rows, notes: rows.length > 0 && series.length === 0 ? [note] : [] };
 }

@@ -150,7 +150,5 @@ export async function fetchEndedTasks(
   );
   const tasks = [...byId.values()].sort((a, b) => b.endedAt - a.endedAt).slice(0, ENDED_TASKS_MAX);
   if (deleted.ok) return { tasks, notes: [] };
-  const { status, message } = deleted.error;
-  const reason = status === 404 || status === 403 ? "a manager runs an earlier release" : message;
-  return { tasks, notes: [`Deleted tasks are not listed: ${reason}`] };
+  return { tasks, notes: [`Deleted tasks are not listed: ${deleted.error.message}`] };
 }

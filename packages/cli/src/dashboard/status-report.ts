@@ -17,10 +17,6 @@ export interface StatusReport {
 }
 
 export function toStatusReport(status: ManagerStatusResponse, at: number): StatusReport {
-  // A manager of an earlier release names a service's problem only in the list, and without a kind.
-  const listed = new Map(
-    status.problems.toReversed().map(({ object, kind = "other" }) => [object, kind]),
-  );
   return {
     at,
     problems: status.problems.map((problem) => {
@@ -35,12 +31,7 @@ export function toStatusReport(status: ManagerStatusResponse, at: number): Statu
         ...(suggestsStart && { suggestsStart }),
       };
     }),
-    serviceProblems: new Map(
-      status.services.map(({ id, name, problem }) => [
-        id,
-        problem ?? listed.get(`service ${name}`),
-      ]),
-    ),
+    serviceProblems: new Map(status.services.map(({ id, problem }) => [id, problem])),
     jobTimes: new Map(
       status.services.flatMap(({ id, job }) => (job?.at ? [[id, Date.parse(job.at)]] : [])),
     ),

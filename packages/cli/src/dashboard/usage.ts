@@ -19,7 +19,7 @@ const INTERVALS_MS: Readonly<Record<MachinePart, number>> = {
   anonymousCopies: 30_000,
   images: 10_000,
 };
-const EARLIER_RELEASE = "earlier release of Skein (run skein upgrade)";
+const NOT_REPORTED = "not reported";
 
 type Watch = Pick<ClusterWatch, "api" | "state">;
 
@@ -70,7 +70,7 @@ function selectNodes(
 function toMachineUsage(reading: MachineReading): MachineUsage {
   const { build, diskBytes, diskFreeBytes, usage } = reading.info;
   const basics = { build, disk: { used: diskBytes - diskFreeBytes, total: diskBytes } };
-  if (usage === undefined) return { ...basics, missing: EARLIER_RELEASE };
+  if (usage === undefined) return { ...basics, missing: NOT_REPORTED };
   const { cpus, cpuMs, memoryBytes, memoryAvailableBytes } = usage;
   const cores = computeCores(reading, cpuMs, reading.previous?.usage?.cpuMs);
   return {
@@ -128,7 +128,7 @@ export async function gatherFromNodes<Part extends "volumes" | "data" | "images"
     const reading = readings.get(id) ?? { ok: false, error: "no response yet" };
     const list = reading.ok ? reading.value.info[part] : undefined;
     if (list !== undefined) return [[name, list, id] as const];
-    absent.push({ name, missing: reading.ok ? EARLIER_RELEASE : reading.error });
+    absent.push({ name, missing: reading.ok ? NOT_REPORTED : reading.error });
     return [];
   });
   return { lists, notes: describeMissingUsage(absent) };

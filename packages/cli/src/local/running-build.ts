@@ -14,7 +14,7 @@ export function readOwnBuild(): string {
   }
 }
 
-/** Returns a notice if the builds differ. A launcher of 0.2.0 or earlier records none. */
+/** Returns a notice if the builds differ. The `cluster.json` of an old launcher has none. */
 export function checkRunningBuild(
   { launcher }: Pick<ClusterFile, "launcher">,
   own: string,

@@ -1,6 +1,5 @@
 /** Warns of faults of single machines, and of differences between machines. */
 
-import { rateDiskSpace } from "@skein/common/disk-policy";
 import { formatAge } from "../output/age.ts";
 import type { MachineReport } from "./machines.ts";
 
@@ -26,20 +25,13 @@ export function describeClockOffset(offsetMs: number): string | undefined {
   return `the clock is ${formatAge(Math.abs(offsetMs))} ${direction} this machine's`;
 }
 
-/** A node of an earlier release reports only its bytes. */
-export function getDiskLevel(machine: MachineReport): string {
-  const { diskLevel, diskBytes: bytes, diskFreeBytes: freeBytes } = machine;
-  const space = { bytes, freeBytes, usableBytes: freeBytes, files: 0, freeFiles: 0 };
-  return diskLevel ?? rateDiskSpace(space, "enough");
-}
-
 function findFaults(machine: MachineReport): readonly string[] {
   const { clockOffsetMs, upgrade, lacks } = machine;
   const faults: string[] = [];
   if (!machine.connected) faults.push("no contact with the leader; run skein doctor");
   const clock = describeClockOffset(clockOffsetMs);
   if (clock !== undefined) faults.push(`${clock}; run timedatectl set-ntp true`);
-  if (getDiskLevel(machine) !== "enough") {
+  if (machine.diskLevel !== "enough") {
     faults.push("the disk is nearly full; run skein system df");
   }
   const kinds = Object.entries(lacks).map(([name, reason]) => ({ name, reason }));

@@ -15,6 +15,7 @@ const SOUND: MachineReport = {
   clockOffsetMs: 0,
   diskBytes: 100e9,
   diskFreeBytes: 50e9,
+  diskLevel: "enough",
   plane: "loopback",
   limits: [],
   lacks: {},
@@ -62,7 +63,7 @@ describe("warnings about machines", () => {
 
   it("name differences and faults, each once", () => {
     const first = { ...SOUND, lacks: { cpu: "read-only", pids: "read-only" } };
-    const second = { ...first, name: "b", build: "2", clockOffsetMs: -3_600_000, diskFreeBytes: 1 };
+    const second = { ...first, name: "b", build: "2", clockOffsetMs: -3_600_000, diskLevel: "low" };
     expect(findMachineWarnings([first, second])).to.deep.equal([
       "Skein versions differ (1 on a; 2 on b); run skein upgrade",
       "a, b: cannot limit cpu, pids: read-only",

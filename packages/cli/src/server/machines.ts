@@ -95,12 +95,7 @@ export async function fetchMachineReport(
       : MACHINE_CHECK_TIMEOUT_MS,
     once: true,
   });
-  if (!response.ok) {
-    const { status, message } = response.error;
-    return fail(
-      status === 404 ? "the node or this manager is too old to report its status" : message,
-    );
-  }
+  if (!response.ok) return fail(response.error.message);
   const info = v.safeParse(machineInfoSchema, response.value);
   if (!info.success) return fail("invalid response");
   // The clock was read sometime during the request, so latency does not count as an offset.

@@ -13,7 +13,7 @@ export function suggestNodeStart(installation: Installation): string {
   if (installation.settings()?.unit !== undefined) {
     return `Run: systemctl ${isSystemWideInstall() ? "" : "--user "}start skein`;
   }
-  // Versions up to 0.2.0 wrote no such script.
+  // An old installation lacks the script.
   const { script } = getSupervisorFiles(installation);
   return `Run: ${existsSync(script) ? shellQuote(script) : "skein install"}`;
 }

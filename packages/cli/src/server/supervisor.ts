@@ -80,7 +80,7 @@ export function findSupervisor(installation: Installation): number | undefined {
 
 /** Does nothing if it runs already. */
 export function startSupervisor(installation: Installation, settings: InstallSettings): void {
-  // An installation of 0.2.0 or earlier lacks the script.
+  // An old installation lacks the script.
   writeSupervisorScript(installation, settings);
   const { script } = getSupervisorFiles(installation);
   const { status, error, stderr } = spawnSync("/bin/sh", [script], { encoding: "utf8" });

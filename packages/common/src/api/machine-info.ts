@@ -63,7 +63,7 @@ const usageSchema = v.object({
 const bytes = v.optional(v.number());
 const volumeSchema = v.object({
   /** The stack that created it, or empty. */
-  stack: v.optional(v.string()),
+  stack: v.string(),
   /** Its first name. Absent if an earlier release created it. */
   createdAs: v.optional(v.string()),
   name: v.string(),
@@ -97,7 +97,7 @@ export const machineInfoSchema = v.object({
   diskBytes: v.number(),
   diskFreeBytes: v.number(),
   /** A `DiskLevel`. */
-  diskLevel: v.optional(v.string()),
+  diskLevel: v.string(),
   plane: v.string(),
   limits: v.array(v.string()),
   /** For each resource limit that the node cannot enforce, the reason. */

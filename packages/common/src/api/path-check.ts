@@ -43,6 +43,6 @@ export type NodePaths = Decoded<typeof nodePathsSchema>;
 
 export const pathCheckSchema = v.object({
   Nodes: v.array(nodePathsSchema),
-  /** All managers support subpaths, mounts of bundles and the label `skein.placement.binds`. */
+  /** A manager always sets it, because the command line of 0.16.0 sends no paths otherwise. */
   AcceptsMounts: v.exactOptional(v.boolean()),
 });

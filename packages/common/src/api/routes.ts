@@ -55,6 +55,7 @@ const TABLE = [
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],
   ["GET", "/skein/v1/nodes/{id}/drain", "node-drain", "cluster"],
   ["GET", "/skein/v1/volumes", "volume-copy-list", "cluster"],
+  ["POST", "/skein/v1/volumes/{id}/claim", "volume-copy-claim", "cluster"],
   ["POST", "/skein/v1/volumes/{id}/retire", "volume-copy-retire", "cluster"],
   ["GET", "/skein/v1/volume-sets", "volume-set-list", "cluster"],
   ["GET", "/skein/v1/migrations", "migration-list", "cluster"],

@@ -26,7 +26,7 @@ export type ListedCopy = Decoded<typeof listedCopySchema>;
 
 export const volumeListSchema = v.object({
   copies: v.array(listedCopySchema),
-  /** The services whose tasks and one-off commands the table places. Empty until there is one. */
+  /** The services whose tasks and one-off commands the table places. */
   pinnedServices: names,
 });
 export type VolumeList = Decoded<typeof volumeListSchema>;

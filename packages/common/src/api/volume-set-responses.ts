@@ -44,8 +44,8 @@ export const listedSetSchema = v.object({
       retiredAt: v.number(),
       /** It was a standby, which no task has written to. */
       isStandby: v.boolean(),
-      /** It is the standby again once a service asks for snapshots. Absent before 0.14.6. */
-      isUnused: v.exactOptional(v.boolean()),
+      /** It is the standby again once a service asks for snapshots. */
+      isUnused: v.boolean(),
       /** A move has left it, and a promotion uses it until the new standby has a snapshot. */
       isStandIn: v.exactOptional(v.boolean()),
       isDiscarding: v.boolean(),
@@ -99,7 +99,7 @@ export type ListedSet = Decoded<typeof listedSetSchema>;
 export const volumeSetListSchema = v.object({
   /** The leader's time, from which ages are counted. */
   now: v.number(),
-  /** False until all managers support sets. */
+  /** Always true. The command line of 0.16.0 requires it. */
   isSupported: v.boolean(),
   hasOffsiteBackups: v.boolean(),
   sets: v.array(listedSetSchema),

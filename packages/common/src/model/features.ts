@@ -136,12 +136,12 @@ export const FEATURES = {
   siteEvidence: 17,
   /** An operation's `isOwnerSilent`, and a retired copy's `hasLostWrites`. */
   lostWrites: 17,
+
+  /** The node labels `skein.volume.*` only show the table of volumes. An update keeps them. */
+  shownVolumeLabels: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
-
-/** Why a feature is missing, and the remedy. */
-export const OLD_MANAGER = "a manager runs an earlier release\nRun: skein upgrade";
 
 /** True if every manager supports the feature. For an entry, compare its version to `FEATURES`. */
 export function hasFeature(

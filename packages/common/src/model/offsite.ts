@@ -106,7 +106,7 @@ export const offsiteResponseSchema = v.object({
   /** The followers. Each must be able to take over the cluster's backups. */
   managers: v.array(v.object({ name: v.string(), ...offsiteItemSchema.entries })),
   volumes: v.array(offsiteVolumeSchema),
-  /** `unset` until the first backup is set up. Absent while a manager is older than 0.14.6. */
-  coverage: v.exactOptional(v.picklist(["all", "labeled", "unset"])),
+  /** `unset` until the first backup is set up. */
+  coverage: v.picklist(["all", "labeled", "unset"]),
 });
 export type OffsiteResponse = Decoded<typeof offsiteResponseSchema>;

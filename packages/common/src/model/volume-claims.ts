@@ -17,12 +17,26 @@ export interface VolumeClaim {
   readonly slot: string;
 }
 
+export function isVolumeLabel(key: string): boolean {
+  return key.startsWith(PREFIX);
+}
+
+export function getLabelledVolume(key: string): string {
+  return key.slice(PREFIX.length);
+}
+
+/** Why a user cannot set or remove the label, and the remedy. */
+export function explainVolumeLabel(key: string): string {
+  return (
+    `the label ${key} only shows where the volume is\n` +
+    "Change that with skein volume move, restore or forget."
+  );
+}
+
 export function parseVolumeClaims(labels: Labels): readonly VolumeClaim[] {
-  return Object.entries(labels)
-    .filter(([key, slots]) => key.startsWith(PREFIX) && slots !== "")
-    .flatMap(([key, slots]) =>
-      slots.split(",").map((slot) => ({ volume: key.slice(PREFIX.length), slot })),
-    );
+  return [...groupVolumeClaims(labels)].flatMap(([volume, slots]) =>
+    slots.map((slot) => ({ volume, slot })),
+  );
 }
 
 /** The sorted slots of each volume, in the order of the volumes' names. */

@@ -4,7 +4,7 @@ import { volumeCopyKey } from "@skein/common/model/volume";
 import type { BackupHeader } from "@skein/common/wire/backup";
 import { listKnownRepositories } from "../store/rebase-sets.ts";
 import type { ClusterView } from "../store/view.ts";
-import { getCopyNodeName, isCopyWanted, listAllCopies } from "../store/volumes/copies.ts";
+import { getCopyNodeName, isCopyWanted } from "../store/volumes/copies.ts";
 
 /** It names every set, also one that has not been sent off site yet: that may happen next. */
 export function listBackupVolumes(
@@ -19,7 +19,8 @@ export function listBackupVolumes(
       volumes.map((name) => [owner && volumeCopyKey(name, owner.nodeId), id] as const),
     ),
   );
-  const volumes = listAllCopies(view)
+  const volumes = view.volumes
+    .list()
     .filter(isCopyWanted)
     .map((copy) => {
       const setId = setIds.get(copy.id);

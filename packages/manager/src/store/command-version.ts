@@ -10,7 +10,7 @@ import type { ServiceSpec } from "@skein/common/model/service";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
-export const COMMAND_VERSION = 17;
+export const COMMAND_VERSION = 18;
 /**
  * The previous release's command version. A leader raises an older cluster to it before anything
  * else, so only `apply` knows of lower versions.

@@ -11,7 +11,6 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { containerId, isStandalone } from "@skein/common/api/container";
 import { toContainerSummary } from "@skein/common/api/container-list";
-import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import { type ListFilters, matchesFilter, matchesLabels } from "@skein/common/api/filters";
 import { compareApiVersions } from "@skein/common/api/match-route";
 import { isTruthyParameter } from "@skein/common/api/query";
@@ -91,7 +90,7 @@ async function selectUnused(
   if (unused !== undefined) return idle.filter(({ name }) => allowed.has(name));
   if (names.every((name) => deps.volumes.inventory.isUnusedAnonymous(name))) return idle;
   const message =
-    `Cannot ${what}: no leader with ${formatFeatureRelease("volumes")} has said which ones ` +
+    `Cannot ${what}: no leader has said which ones ` +
     "services need\nTry again when the cluster has one.";
   throw new ApiException(503, "unavailable", message);
 }

@@ -45,14 +45,12 @@ async function fetchPending(
 ): Promise<string | undefined> {
   const status = await fetchLocalStatus(loadCluster({ stateDir: app.stateDir }, app.what).file);
   if (!status?.leader) return "the cluster has no leader";
-  for (const { name, rollout, running, desired } of status.services) {
+  for (const { name, rollout } of status.services) {
     if (!app.services.includes(name)) continue;
-    const own = rollout?.current ?? rollout;
+    const own = rollout.current ?? rollout;
     // A rollout is also complete without a replica that waits for its node.
-    const isComplete = own
-      ? own.state === "complete" && own.ready + own.completed >= own.desired
-      : running >= desired;
-    if (!isComplete) return own?.reason ?? own?.warning ?? `${name} is not ready`;
+    const isComplete = own.state === "complete" && own.ready + own.completed >= own.desired;
+    if (!isComplete) return own.reason ?? own.warning ?? `${name} is not ready`;
   }
   return findMore?.(status);
 }

@@ -18,7 +18,7 @@ export interface LeaderlessNode {
   readonly tasks: readonly LeaderlessTask[];
 }
 
-/** Undefined if the node has a leader or no tasks, or cannot tell, as an earlier release. */
+/** Undefined if the node has a leader or no tasks, or cannot tell. */
 export async function fetchLeaderlessTasks(
   api: ApiClient,
   status: ManagerStatusResponse | NonManagerStatusResponse,

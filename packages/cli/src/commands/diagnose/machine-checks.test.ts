@@ -5,7 +5,14 @@ import { checkNodes, formatAllClear } from "./machine-checks.ts";
 const CRUN = { check: "crun", problem: "crun is not installed", remedy: "Run: apt install crun" };
 const MACHINE = {
   ...{ name: "", build: "", nodeVersion: "", installed: true, connected: true, uptimeMs: 0 },
-  ...{ diskBytes: 0, diskFreeBytes: 0, plane: "loopback", limits: [], lacks: {} },
+  ...{
+    diskBytes: 0,
+    diskFreeBytes: 0,
+    diskLevel: "enough",
+    plane: "loopback",
+    limits: [],
+    lacks: {},
+  },
 };
 
 /** Checks nodes that respond with these fields, by name. */
@@ -48,16 +55,15 @@ describe("the machines that doctor checks", () => {
     const withNote = (name: string) => ({
       checks: { faults: [], notes: [{ ...CRUN, check: name }] },
     });
-    for (const node of [{}, ...["unchecked", "ports", "relay"].map(withNote)]) {
+    for (const node of ["unchecked", "ports", "relay"].map(withNote)) {
       expect(formatAllClear(await check({ node }))).to.include("Not every check passed");
     }
     const restricted = await check({ node: withNote("low-ports") });
     expect(formatAllClear(restricted)).to.include("No problems found.");
   });
 
-  it("are not taken for sound if they run an earlier release", async () => {
-    const { findings, notes } = await check({ old: {} });
-    expect(findings).to.deep.equal([]);
-    expect(notes[0]?.problem).to.equal("its machine was not checked: it runs an earlier release");
+  it("are not taken for sound if their response has no checks", async () => {
+    const { findings } = await check({ a: {} });
+    expect(findings[0]?.problem).to.equal("its machine was not checked: invalid response");
   });
 });

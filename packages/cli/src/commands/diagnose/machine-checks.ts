@@ -62,13 +62,12 @@ export function checkFutureNode(
 }
 
 const STATUS_TIMEOUT_MS = 2000;
-const EARLIER_RELEASE = "it runs an earlier release";
 
 export interface CheckedNode extends MachineCheckReport {
   readonly name: string;
 }
 
-/** Checks the node behind `api`. Undefined if it is in no cluster, too old, or does not respond. */
+/** Checks the node behind `api`. Undefined if it is in no cluster, or does not respond. */
 export async function checkOwnNode(api: ApiClient): Promise<MachineFindings | undefined> {
   const checked = await checkNode(api, SELF_NODE_ID);
   return typeof checked === "string" ? undefined : mergeNodeChecks([checked]);
@@ -82,7 +81,6 @@ export async function checkOwnNodeOr(
   const checked = await checkNode(api, SELF_NODE_ID);
   if (typeof checked !== "string") return mergeNodeChecks([checked]);
   const own = await fallback();
-  if (checked === EARLIER_RELEASE) return own;
   const status = await tryCallRoute(api, "GET /skein/v1/status", {
     once: true,
     timeoutMs: STATUS_TIMEOUT_MS,
@@ -105,10 +103,7 @@ export async function checkNodes(
       if (typeof checked !== "string") return { ...checked, name };
       const problem = `its machine was not checked: ${checked}`;
       const remedy = "Run there: skein doctor --machine";
-      // An earlier release is normal during an upgrade. A node that does not answer is a problem.
-      return checked === EARLIER_RELEASE
-        ? { name, faults: [], notes: [{ check: "", problem, remedy }] }
-        : { name, faults: [{ check: "unchecked", problem, remedy }], notes: [] };
+      return { name, faults: [{ check: "unchecked", problem, remedy }], notes: [] };
     });
     all.push(...(await Promise.all(some)));
   }
@@ -120,7 +115,7 @@ async function checkNode(api: ApiClient, id: string): Promise<CheckedNode | stri
   const report = await fetchMachineReport(api, id, "check");
   if (!report.ok) return report.error;
   const { name, checks, clockOffsetMs } = report.value;
-  if (checks === undefined) return EARLIER_RELEASE;
+  if (checks === undefined) return "invalid response";
   const problem = describeClockOffset(clockOffsetMs);
   const remedy = "Synchronize both clocks. With systemd, run: sudo timedatectl set-ntp true";
   const clock = problem === undefined ? [] : [{ check: "clock", problem, remedy }];
@@ -147,8 +142,8 @@ export function mergeNodeChecks(nodes: readonly CheckedNode[]): MachineFindings 
   return { findings: merge("faults"), notes: merge("notes") };
 }
 
-/** The notes that tell of a check that failed or did not run. "" is an earlier release. */
-const FAILED_CHECKS: readonly string[] = ["", "unchecked", "ports", "relay"];
+/** The notes that tell of a check that failed or did not run. */
+const FAILED_CHECKS: readonly string[] = ["unchecked", "ports", "relay"];
 
 /** The last line of a report without findings. `where` continues "No problems found". */
 export function formatAllClear({ notes }: MachineFindings, where = ""): string {

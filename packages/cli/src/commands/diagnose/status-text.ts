@@ -26,7 +26,6 @@ export function describeServiceState(
   isStale: boolean,
 ): { readonly text: string; readonly isGood: boolean } {
   const { running, desired, completed = 0, job, problem } = service;
-  // A manager of an earlier release reports only the counts of a job.
   const done = completed > 0 ? ` (${completed} completed)` : "";
   const text = job === undefined ? `${running}/${desired}${done}` : formatJob(job, Date.now());
   if (isStale) return { text: `unknown (was ${text})`, isGood: false };
@@ -36,8 +35,8 @@ export function describeServiceState(
   return { text, isGood: isWorking && problem === undefined };
 }
 
-/** A manager of an earlier release reports no rollout, so only the counts can tell. */
+/** During a rollout, only the counts can tell. */
 function isServiceWorking({ rollout, running, desired, completed = 0 }: StatusService): boolean {
-  const { state = "progressing" } = rollout?.current ?? rollout ?? {};
+  const { state } = rollout.current ?? rollout;
   return state === "progressing" ? running >= desired || completed > 0 : state === "complete";
 }

@@ -8,8 +8,15 @@ describe("the live view", () => {
     cluster: { name: "default" },
     leader: { name: "manager-1" },
     services: [
-      { id: "s2", name: "web", running: 2, desired: 3, ports: [{ PublishedPort: 8080 }] },
-      { id: "s1", name: "api", running: 1, desired: 1, ports: [] },
+      {
+        id: "s2",
+        name: "web",
+        running: 2,
+        desired: 3,
+        ports: [{ PublishedPort: 8080 }],
+        rollout: { state: "progressing" },
+      },
+      { id: "s1", name: "api", running: 1, desired: 1, ports: [], rollout: { state: "complete" } },
     ],
     nodes: [{ id: "n1", name: "worker-1", role: "worker", state: "ready", availability: "active" }],
     problems: [{ object: "service web", problem: `web.1 failed: ${"long ".repeat(40)}` }],

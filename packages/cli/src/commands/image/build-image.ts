@@ -53,7 +53,7 @@ export async function buildImage(
 ): Promise<BuiltImage> {
   const what = `build ${build.tags[0]}`;
   const id = `context-${hashCacheKey(hostname(), resolve(build.directory), build.file)}`;
-  // As an upload, this goes to the node that will get the build. An older node refuses it.
+  // As an upload, this goes to the node that will get the build.
   const stamps = await api.upload(`/skein/v1/build/${id}/stamps`, {
     type: "text/plain",
     content: async function* () {},

@@ -52,7 +52,6 @@ async function prune(flags: PruneFlags): Promise<void> {
 
 async function setPruneDelay(delay: string, flags: GlobalFlags): Promise<void> {
   const what = "set the pruning of images";
-  // A manager of an earlier release would store any text.
   const delayMs = orFail(parseImagePruneDelay(delay), what);
   const labels = { "skein.images.prune-after": toStoredDuration(delay) };
   await updateClusterLabels(await connectApi(flags, what), what, labels);

@@ -44,7 +44,7 @@ export async function fetchLocalStatus(
     .sort((a, b) => b.applied - a.applied)[0];
 }
 
-/** Goes by `cluster.json`, because older managers do not say which nodes are local. */
+/** The nodes that `cluster.json` does not list. */
 export async function listJoinedNodes(file: ClusterFile): Promise<readonly StatusNode[]> {
   const { nodes = [] } = (await fetchLocalStatus(file)) ?? {};
   return nodes.filter(({ id }) => file.nodes.every((node) => node.id !== id));

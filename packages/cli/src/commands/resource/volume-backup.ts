@@ -8,7 +8,6 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { errorMessage } from "@skein/common/error-message";
-import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { syncDirectory } from "@skein/common/system/fs/replace-file";
 import type { ApiCallError } from "../../api/client.ts";
 import { formatSystemError } from "../../local/paths.ts";
@@ -30,16 +29,16 @@ import {
   isCopyLost,
   listCurrentCopies,
 } from "./volume-choice.ts";
-import { editLabelledSlots } from "./volume-labels.ts";
 import { printMigrations } from "./volume-migrations.ts";
 import { findCopy, toArchiveSource } from "./volume-recover.ts";
 import { describeForgottenCopy, findOwningSet } from "./volume-set-text.ts";
 import { fetchVolumeSets, printKeptStandby } from "./volume-sets.ts";
 import {
   beginVolumeOperation,
+  claimUploadedCopy,
   findCopyOnNode,
   findNamedCopy,
-  prepareSwitch,
+  maybeSwitchCopy,
   searchUnlistedCopies,
 } from "./volume-table.ts";
 import {
@@ -107,7 +106,6 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   }
   const previous = await findReplacedCopy(op, target, flags);
   const { sets } = await fetchVolumeSets(op.api, op.what);
-  const trySwitch = previous && (await prepareSwitch(op, previous, target));
   const path = await prepareVolumeUpload(op, target, flags.replace === true);
   const data = { volumes: [volume], since: await verifyFile(file, op.what) };
   await printMigrations(op, data);
@@ -115,15 +113,13 @@ export async function restoreVolume(volume: string, file: string, flags: Flags):
   const content = () => createReadStream(file).compose(createGunzip());
   const sent = await op.api.upload(path, { type: "application/x-tar", content });
   if (!sent.ok) throw toRestoreError(op, sent.error);
-  if (trySwitch !== undefined && !(await trySwitch())) {
+  if (previous !== undefined && !(await maybeSwitchCopy(op, previous, target))) {
     throw new CommandError(
-      `Cannot ${op.what}: it was used on ${previous?.node} meanwhile, so its tasks stay there\n` +
+      `Cannot ${op.what}: it was used on ${previous.node} meanwhile, so its tasks stay there\n` +
         "Scale its services to 0, and repeat the command with --replace.",
     );
   }
-  if (previous === undefined && target.slots.length === 0) {
-    await editLabelledSlots(op, target, (now) => (now.length > 0 ? now : [RESTORED_VOLUME_SLOT]));
-  }
+  if (previous === undefined && target.slots.length === 0) await claimUploadedCopy(op, target);
   if (flags.json === true) printJson({ volume, node, file });
   else print(`Restored volume ${volume} on ${node} from ${file}`);
   printKeptStandby(findOwningSet(sets, previous ?? target));

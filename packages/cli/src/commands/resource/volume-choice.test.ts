@@ -5,8 +5,8 @@ import {
   chooseReplacedCopy,
   listCurrentCopies,
   matchCopies,
+  toUnlistedCopy,
 } from "./volume-choice.ts";
-import { toUnlistedCopy } from "./volume-labels.ts";
 import { describeLostCopies } from "./volume-loss.ts";
 import { joinVolumeUsage } from "./volume-usage.ts";
 
@@ -44,7 +44,7 @@ describe("the copy that a volume command means", () => {
 
 describe("the description of copies", () => {
   it("has the sizes and containers that nodes report, and the copies of silent nodes", () => {
-    const volumes = [{ name: "data", createdAt: 1, bytes: 5, usedBy: ["shell"] }];
+    const volumes = [{ name: "data", stack: "", createdAt: 1, bytes: 5, usedBy: ["shell"] }];
     const nodes = ["a", "b"].map((node) => ({ node, nodeId: `id-${node}`, volumes }));
     const rows = joinVolumeUsage([lost, second], nodes);
     expect(rows.map(({ nodeId, bytes, usedBy }) => [nodeId, bytes, usedBy])).to.deep.equal([

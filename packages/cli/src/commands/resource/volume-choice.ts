@@ -1,9 +1,28 @@
 /** Decides which copy of a volume a command means. An error completes "Cannot …: ". */
+import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { fail, ok, type Result } from "@skein/common/result";
 
 export type CopyChoice = Result<ListedCopy | undefined, string>;
 type Copies = readonly ListedCopy[];
+
+/** Describes a directory that the cluster has no record of. */
+export function toUnlistedCopy(
+  volume: string,
+  { node, nodeId, nodeState }: Pick<ListedCopy, "node" | "nodeId" | "nodeState">,
+): ListedCopy {
+  const unused = { slots: [], services: [], neededBy: [] };
+  return { volume, node, nodeId, nodeState, copyState: "present", ...unused };
+}
+
+export function toCopyOnNode(volume: string, { ID, Description, Status }: ApiNode): ListedCopy {
+  const place = { node: Description.Hostname, nodeId: ID, nodeState: Status.State };
+  return toUnlistedCopy(volume, place);
+}
+
+export function listSlotServices(slots: readonly string[]): readonly string[] {
+  return [...new Set(slots.flatMap((slot) => /^(.+)\.\w+$/.exec(slot)?.[1] ?? []))];
+}
 
 /** The cluster knows that it cannot get the files. A node that is only down may return. */
 export function isCopyLost({ nodeState, copyState }: ListedCopy): boolean {

@@ -14,8 +14,7 @@ import {
   printNotice,
   printTable,
 } from "../shared/target.ts";
-import { describeCopyState } from "./volume-choice.ts";
-import { listSlotServices } from "./volume-labels.ts";
+import { describeCopyState, listSlotServices } from "./volume-choice.ts";
 import {
   type CopyInSet,
   describeOperations,

@@ -29,7 +29,7 @@ export function describeLostCopies(
 export function describeDrain(
   nodeId: string,
   copies: readonly ListedCopy[],
-  { sets, isSupported }: VolumeSetList,
+  { sets }: VolumeSetList,
 ): readonly string[] {
   const needed = copies.filter((copy) => copy.nodeId === nodeId && copy.neededBy.length > 0);
   return needed.flatMap((copy) => {
@@ -39,7 +39,7 @@ export function describeDrain(
     if (nodeState !== "ready") return [stays, ...listRecoveries(set).map((line) => `  ${line}`)];
     if (set?.movesOnDrain) return `Volume ${volume} moves with its tasks. See: skein volume ls`;
     const move = `skein volume move --from ${referToCopy(copy, copies)} ${volume}`;
-    return [stays, `  To move it: ${move}${isSupported ? "" : " NODE"}`];
+    return [stays, `  To move it: ${move}`];
   });
 }
 

@@ -26,8 +26,7 @@ export async function listMigrationLines(
   const report = await tryCallRoute(api, "GET /skein/v1/migrations", { query });
   if (report.ok) return describeMigrations(report.value, { volumes, since });
 
-  const { status, message } = report.error;
-  const cause = status === 404 ? "this manager runs an earlier release" : message.split("\n")[0];
+  const [cause] = report.error.message.split("\n");
   return [`The data may lack later migrations. They cannot be listed: ${cause}`];
 }
 

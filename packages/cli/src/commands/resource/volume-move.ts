@@ -1,28 +1,17 @@
-/** `skein volume move`. `decideMoveMethod` says who copies the files. */
+/** `skein volume move`. The leader copies the files, and keeps the original as a retired copy. */
 
-import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { errorMessage } from "@skein/common/error-message";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { CommandError, print, printJson, printNotice } from "../shared/target.ts";
-import { isCopyLost } from "./volume-choice.ts";
-import { moveUnusedVolume } from "./volume-copy.ts";
+import { explainUnreadableCopy, isCopyLost, referToCopy } from "./volume-choice.ts";
 import { repeatsMove } from "./volume-join.ts";
 import { finishOperation, printJoin } from "./volume-recover.ts";
-import {
-  findOwningSet,
-  findStandby,
-  listNewlyRetired,
-  listRecoveries,
-  nameVolumes,
-} from "./volume-set-text.ts";
+import { findOwningSet, listRecoveries, nameVolumes } from "./volume-set-text.ts";
 import {
   beginSetOperation,
-  discardRetiredCopy,
-  fetchVolumeSets,
   findSetThatLeft,
-  followOperation,
   refuseOperation,
   requestSet,
   type SetFlags,
@@ -30,8 +19,8 @@ import {
   selectSet,
   watchSet,
 } from "./volume-sets.ts";
-import { beginVolumeOperation, findCopyOnNode, findSourceCopy } from "./volume-table.ts";
-import { checkVolume, prepareVolumeUpload, requireUnusedName } from "./volume-transfer.ts";
+import { findCopyOnNode, findSourceCopy } from "./volume-table.ts";
+import { checkVolume, requireUnusedName, toTransferError } from "./volume-transfer.ts";
 
 export interface MoveFlags extends SetFlags {
   readonly replace?: boolean;
@@ -44,115 +33,70 @@ export async function moveVolume(
   flags: MoveFlags,
 ): Promise<void> {
   if (flags.cancel === true) return cancelOperation(volume, flags);
-  const begun = await beginVolumeOperation("move", volume, flags);
-  const list = await fetchVolumeSets(begun.api, begun.what);
-  const left = findSetThatLeft({ ...begun, list }, flags.from);
+  const begun = await beginSetOperation("move", volume, flags);
+  const left = findSetThatLeft(begun, flags.from);
   const source = await findSourceCopy(begun, left?.owner?.nodeId ?? flags.from);
   const target = to === undefined ? undefined : await findCopyOnNode(begun, to);
-  const op = { ...begun, list, nodeId: source.nodeId, set: findOwningSet(list.sets, source) };
+  const op = { ...begun, nodeId: source.nodeId, set: findOwningSet(begun.list.sets, source) };
   if (op.set && repeatsMove(op.set, target?.nodeId)) {
     printJoin(op, op.set, `The move to ${op.set.operation?.target?.node}`);
     return finishMove(op, op.set, flags);
   }
 
-  const { operation } = op.set ?? {};
+  const move = { source, target, replaces: flags.replace === true };
+  requireReachableSource(op, move);
+  const mayUseFile = op.set?.operation === undefined && (await checkNodes(op, move));
+  const parameters = { to: target?.nodeId, replace: flags.replace };
+  const started = await requestSet(op, "move", parameters).catch((error: unknown) => {
+    const isRefused = [404, 409].includes(Object(error).status);
+    if (!isRefused || !mayUseFile) throw error;
+    throw new CommandError([errorMessage(error), ...adviseFileCopy(op, move)].join("\n"));
+  });
+  await finishMove(op, started, flags);
+}
+
+interface Move {
+  readonly source: ListedCopy;
+  readonly target: ListedCopy | undefined;
+  readonly replaces: boolean;
+}
+
+function requireReachableSource(op: SetOperation, { source, target }: Move): void {
   const recoveries = listRecoveries(op.set);
   if (recoveries.length > 0 && (isCopyLost(source) || source.nodeState === "down")) {
     throw refuseOperation(op, [op.set?.fault, ...recoveries].join("\n"));
   }
-  if (target && !operation && flags.replace !== true && target.nodeId !== source.nodeId) {
-    await requireUnusedName(op, target);
-  }
-  const parameters = { to: target?.nodeId, replace: flags.replace };
-  const isDirect = target !== undefined && flags.detach !== true;
-  const isIdle = isDirect && !operation && !(await isInUse(op, source));
-  const planned = isIdle ? await planUnusedMove(op, parameters) : undefined;
-  const method = decideMoveMethod({
-    isDirect,
-    isIdle,
-    plannedVolumes: planned?.volumes.length,
-    canLeaderMove: list.isSupported,
-  });
-  if (method === "leader") return finishMove(op, await requestSet(op, "move", parameters), flags);
-  if (method === undefined || target === undefined) {
-    const release = formatFeatureRelease("volumeSets");
-    const cause = `until all managers run ${release}, only this command can copy it`;
-    const remedy = "Name a node, scale its services to 0 first, and leave out --detach.";
-    throw refuseOperation(op, `${cause}\n${remedy}`);
-  }
-  if (method === "leader-and-delete") return moveAndDelete(op, source, target, flags);
-  await moveUnusedVolume(op, source, target, flags.replace === true);
-}
-
-interface MoveFacts {
-  /** The command names a node and has no `--detach`, so it could do the work itself. */
-  readonly isDirect: boolean;
-  /** No container or operation uses the volume. Only a direct move asks. */
-  readonly isIdle: boolean;
-  /** How many volumes the leader would move, if `planUnusedMove` has a plan. */
-  readonly plannedVolumes: number | undefined;
-  /** Every manager runs 0.9.0 or later. */
-  readonly canLeaderMove: boolean;
+  if (!isCopyLost(source) || op.set?.operation !== undefined) return;
+  const restore = `skein volume restore --node ${target?.node ?? "NODE"} ${op.volume} FILE`;
+  throw refuseOperation(op, `${explainUnreadableCopy(source)}\nTo use a backup: ${restore}`);
 }
 
 /**
- * "tar" copies through this command. Only "leader" keeps the original. Undefined if no method
- * works.
+ * Refuses what only the nodes know, such as a volume with driver options. Returns true if the
+ * source could be saved to a file now.
  */
-export function decideMoveMethod(
-  facts: MoveFacts,
-): "tar" | "leader-and-delete" | "leader" | undefined {
-  if (facts.isDirect && facts.isIdle) {
-    // Up to 0.2.0 this moved one volume and deleted its original, and scripts rely on both.
-    if (facts.plannedVolumes === 1) return "leader-and-delete";
-    if (facts.plannedVolumes === undefined) return "tar";
-  }
-  if (facts.canLeaderMove) return "leader";
-  return facts.isDirect ? "tar" : undefined;
+async function checkNodes(op: SetOperation, { source, target, replaces }: Move): Promise<boolean> {
+  if (target?.nodeId === source.nodeId) return false;
+  if (target !== undefined && !replaces) await requireUnusedName(op, target);
+  if (source.nodeState !== "ready") return false;
+
+  const error = await checkVolume(op, source);
+  if (error === undefined) return true;
+  if (error.status !== 409 || hasMessageCode(error, "volume-in-use")) return false;
+  throw toTransferError(op, error);
 }
 
-async function isInUse(op: SetOperation, source: ListedCopy): Promise<boolean> {
-  const error = source.nodeState === "ready" ? await checkVolume(op, source) : undefined;
-  return error !== undefined && hasMessageCode(error, "volume-in-use");
-}
-
-/**
- * Undefined if the leader refuses, or if there is no standby. The leader's copy would then be no
- * faster, and it rounds times to microseconds, which the move of 0.2.0 does not.
- */
-function planUnusedMove(
-  op: SetOperation,
-  parameters: Parameters<typeof requestSet>[2],
-): Promise<ListedSet | undefined> {
-  if (findStandby(op.set) === undefined) return Promise.resolve(undefined);
-  return requestSet(op, "move", { ...parameters, "dry-run": true }).catch((error: unknown) => {
-    if ([400, 404, 409].includes(Object(error).status)) return undefined;
-    throw error;
-  });
-}
-
-async function moveAndDelete(
-  op: SetOperation,
-  source: ListedCopy,
-  target: ListedCopy,
-  { replace }: MoveFlags,
-): Promise<void> {
-  await prepareVolumeUpload(op, target, replace === true);
-  const started = await requestSet(op, "move", { to: target.nodeId, replace });
-  const set = await followOperation(op, started, { isQuiet: true });
-  print(`Moved volume ${op.volume} from ${source.node} to ${target.node}`);
-  const deletion = { ...op, what: "delete the original", nodeId: target.nodeId };
-  for (const { id } of listNewlyRetired(op.set, set).filter(({ isStandby }) => !isStandby)) {
-    await discardRetiredCopy(deletion, id).catch((error: unknown) => {
-      throw new CommandError(`${errorMessage(error)}\nIt stays listed in skein volume ls.`);
-    });
-  }
-  if (set.retired.some(({ isStandIn }) => isStandIn)) {
-    const wait = `To wait for it: skein volume snapshot ${op.volume}`;
-    printNotice(
-      `The move has used the standby, so there is none until the next snapshot.\n${wait}`,
-    );
-  }
+/** For an unused volume that the leader refuses: it is empty or anonymous, for example. */
+function adviseFileCopy(op: SetOperation, { source, target, replaces }: Move): readonly string[] {
+  // The restore would overwrite the target's own copy.
+  if (target === undefined || (op.copies.includes(target) && !replaces)) return [];
+  const from = referToCopy(source, op.copies);
+  const file = `${op.volume} ${op.volume}.tar.gz`;
+  return [
+    "To move it through a file instead:",
+    `  skein volume backup --node ${from} ${file}`,
+    `  skein volume restore --from ${from} --node ${target.node} --replace ${file}`,
+  ];
 }
 
 function finishMove(op: SetOperation, started: ListedSet, flags: MoveFlags): Promise<void> {

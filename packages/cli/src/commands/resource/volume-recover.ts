@@ -10,9 +10,8 @@ import {
   findAnonymousCopy,
   promoteAnonymousCopy,
 } from "./volume-anonymous.ts";
-import { isCopyLost, listCurrentCopies, matchCopies } from "./volume-choice.ts";
+import { isCopyLost, listCurrentCopies, matchCopies, toUnlistedCopy } from "./volume-choice.ts";
 import { findRepeatedSnapshot, type RestoreTime, repeatsPromotion } from "./volume-join.ts";
-import { toUnlistedCopy } from "./volume-labels.ts";
 import { listMigrationLines, type PastData, printMigrations } from "./volume-migrations.ts";
 import {
   describeRetiredCopy,

@@ -102,7 +102,7 @@ async function removeCopy(op: VolumeOperation, { node, force }: Flags): Promise<
   // A directory in the place of a missing copy has other data, so it is not deleted.
   if (isCopyLost(copy)) return retireListedCopy(op, copy).then(() => copy);
   await deleteVolumeFiles(op, copy);
-  // A node of an earlier release does not report the removal.
+  // The node's report of the removal may not have reached the leader.
   const left = await refetchCopy(op, copy);
   if (left !== undefined && left.version === copy.version) await retireListedCopy(op, left);
   return copy;

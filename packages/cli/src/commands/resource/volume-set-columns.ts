@@ -2,7 +2,7 @@
 import type { ListedSet, VolumeSetList } from "@skein/common/api/volume-set-responses";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
-import { toUnlistedCopy } from "./volume-labels.ts";
+import { toUnlistedCopy } from "./volume-choice.ts";
 import {
   describePhase,
   describeProgress,
@@ -47,17 +47,13 @@ export function joinVolumeSets(
 
 /** What a set keeps after its volumes, or their services, have been removed. */
 function listLeftovers(set: ListedSet, listed: readonly CopyInSet[]): readonly CopyInSet[] {
-  const { owner, standby, offsite, services, operation } = set;
+  const { owner, offsite, operation } = set;
   const isGone = owner !== undefined && !operation && !listed.some((copy) => copy.set === set);
   return set.volumes.flatMap((name) => {
     const toRow = (place: NonNullable<typeof owner>, copyState: string, copyId: string) => {
       return { ...toUnlistedCopy(name, place), copyState, usedBy: [], copyId };
     };
-    return [
-      // A leader before 0.14.6 does not list it among the retired copies.
-      ...(standby && services.length === 0 ? [toRow(standby, "unused standby", standby.id)] : []),
-      ...(isGone && offsite ? [{ ...toRow(owner, "off site only", set.id), set }] : []),
-    ];
+    return [...(isGone && offsite ? [{ ...toRow(owner, "off site only", set.id), set }] : [])];
   });
 }
 

@@ -6,15 +6,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListedSet, VolumeSetList } from "@skein/common/api/volume-set-responses";
-import { OLD_MANAGER } from "@skein/common/model/features";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { confirm } from "../shared/confirm.ts";
-import { callRoute, toCommandError } from "../shared/requests.ts";
+import { callRoute } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, orFail, printNotice } from "../shared/target.ts";
-import { chooseOnlyCopy, listCurrentCopies, matchCopies } from "./volume-choice.ts";
-import { toUnlistedCopy } from "./volume-labels.ts";
+import { chooseOnlyCopy, listCurrentCopies, matchCopies, toUnlistedCopy } from "./volume-choice.ts";
 import {
   describePhase,
   describeProgress,
@@ -46,12 +44,8 @@ export interface SetOperation extends VolumeOperation {
   readonly set?: ListedSet | undefined;
 }
 
-/** An earlier release lacks the route, and denies unknown routes to a read-only client. */
-export async function fetchVolumeSets(api: ApiClient, what: string): Promise<VolumeSetList> {
-  const listed = await tryCallRoute(api, "GET /skein/v1/volume-sets");
-  if (listed.ok) return listed.value;
-  if (![403, 404].includes(listed.error.status)) throw toCommandError(listed.error, what);
-  return { now: Date.now(), isSupported: false, hasOffsiteBackups: false, sets: [] };
+export function fetchVolumeSets(api: ApiClient, what: string): Promise<VolumeSetList> {
+  return callRoute(api, "GET /skein/v1/volume-sets", what);
 }
 
 export async function beginSetOperation(
@@ -60,9 +54,7 @@ export async function beginSetOperation(
   flags: GlobalFlags,
 ): Promise<SetOperation> {
   const op = await beginVolumeOperation(verb, volume, flags);
-  const list = await fetchVolumeSets(op.api, op.what);
-  if (list.isSupported) return { ...op, list };
-  throw refuseOperation(op, OLD_MANAGER);
+  return { ...op, list: await fetchVolumeSets(op.api, op.what) };
 }
 
 /** `reference` is the value of `flag`. A set is found even if its volume has been removed. */
@@ -204,8 +196,6 @@ function isStalled(set: ListedSet | undefined): boolean {
 }
 
 interface FollowOptions {
-  /** Waits only until the files are in place, as the move of an unused volume always has. */
-  readonly isQuiet?: boolean;
   /** Gets the set each time that it is seen with the operation. */
   readonly onProgress?: (set: ListedSet) => void;
 }
@@ -214,20 +204,18 @@ interface FollowOptions {
 export async function followOperation(
   op: VolumeOperation,
   started: ListedSet,
-  { isQuiet = false, onProgress }: FollowOptions = {},
+  { onProgress }: FollowOptions = {},
 ): Promise<ListedSet> {
   const id = (started.operation ?? started.lastOperation)?.id;
   const advice = `To cancel it: ${formatCancelCommand(op, started)}`;
-  if (!isQuiet)
-    printNotice(`The cluster carries this out, so Ctrl-C does not cancel it. ${advice}`);
+  printNotice(`The cluster carries this out, so Ctrl-C does not cancel it. ${advice}`);
   const describe = (seen: ListedSet): string | undefined => {
     const { operation } = seen;
     if (operation === undefined || operation.id !== id) return undefined;
     onProgress?.(seen);
-    return isQuiet && operation.phase === "starting" ? undefined : describePhase(operation);
+    return describePhase(operation);
   };
-  const set = await watchSet(op, started, { describe, advice, isQuiet });
-  if (set !== undefined && set.operation?.id === id) return set;
+  const set = await watchSet(op, started, { describe, advice });
   if (set === undefined || set.lastOperation?.id !== id) {
     throw new CommandError(
       `Cannot wait to ${op.what}: another operation followed\nRun: skein timeline ${op.volume}`,

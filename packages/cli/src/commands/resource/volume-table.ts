@@ -1,34 +1,24 @@
 /** Reads and changes the cluster's record of which node has which volume. */
+import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy, VolumeList } from "@skein/common/api/volume-responses";
 import { isBindName } from "@skein/common/model/bind-label";
 import { hasMessageCode } from "@skein/common/model/message-codes";
+import {
+  parseVolumeClaims,
+  RESTORED_VOLUME_SLOT,
+  withVolumeClaims,
+} from "@skein/common/model/volume-claims";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { ApiClient, ApiRequest } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
-import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, toCommandError, updateSpec } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, orFail } from "../shared/target.ts";
-import { chooseOnlyCopy, listCurrentCopies, matchCopies } from "./volume-choice.ts";
-import {
-  editLabelledSlots,
-  listLabelledCopies,
-  prepareLabelSwitch,
-  toCopyOnNode,
-} from "./volume-labels.ts";
+import { chooseOnlyCopy, listCurrentCopies, matchCopies, toCopyOnNode } from "./volume-choice.ts";
 import { checkVolume, type VolumeOperation } from "./volume-transfer.ts";
 
 /** Lists the copies of one volume, or of all. */
-export async function fetchVolumeList(
-  api: ApiClient,
-  what: string,
-  name?: string,
-): Promise<VolumeList> {
+export function fetchVolumeList(api: ApiClient, what: string, name?: string): Promise<VolumeList> {
   const query = name === undefined ? {} : { name };
-  const listed = await tryCallRoute(api, "GET /skein/v1/volumes", { query });
-  if (listed.ok) return listed.value;
-  // An earlier release lacks the route, and denies unknown routes to a read-only client.
-  if (![403, 404].includes(listed.error.status)) throw toCommandError(listed.error, what);
-  const copies = (await callRoute(api, "GET /nodes", what)).flatMap(listLabelledCopies);
-  return { copies: copies.filter(({ volume }) => volume === (name ?? volume)), pinnedServices: [] };
+  return callRoute(api, "GET /skein/v1/volumes", what, { query });
 }
 
 export async function beginVolumeOperation(
@@ -82,7 +72,7 @@ export async function findSourceCopy(op: VolumeOperation, from?: string): Promis
   );
 }
 
-/** Asks the nodes, because those of earlier releases do not report their volumes. */
+/** Asks the nodes, because they report no anonymous volume, and a new one only after a while. */
 export async function searchUnlistedCopies(op: VolumeOperation): Promise<readonly ListedCopy[]> {
   const candidates = (await callRoute(op.api, "GET /nodes", op.what))
     .filter(({ ID, Status }) => Status.State === "ready" && matchCopies(op.copies, ID).length === 0)
@@ -99,29 +89,45 @@ export async function searchUnlistedCopies(op: VolumeOperation): Promise<readonl
 
 /** Afterwards no task waits for the copy. Its files remain. */
 export async function retireListedCopy(op: VolumeOperation, copy: ListedCopy): Promise<void> {
-  if (copy.version === undefined) await editLabelledSlots(op, copy, () => []);
-  else await callApi(op.api, buildRetirement(copy), op.what);
+  if (copy.version !== undefined) await callApi(op.api, buildRetirement(copy), op.what);
+}
+
+/** Makes tasks wait for a copy that the command has uploaded, even if it has no files. */
+export async function claimUploadedCopy(
+  { api, volume, what }: VolumeOperation,
+  { nodeId }: ListedCopy,
+): Promise<void> {
+  const path = `/skein/v1/volumes/${encodeURIComponent(volume)}/claim`;
+  const claimed = await api.call({ method: "POST", path, query: { node: nodeId } });
+  if (claimed.ok) return;
+  if (claimed.error.status !== 404) throw toCommandError(claimed.error, what);
+
+  // A manager of 0.16.0 lacks the route, and reads the claim from the node's labels.
+  const edit = ({ Spec }: ApiNode): ApiNode["Spec"] => {
+    const claims = parseVolumeClaims(Spec.Labels);
+    if (claims.some((claim) => claim.volume === volume)) return Spec;
+    const added = { volume, slot: RESTORED_VOLUME_SLOT };
+    return { ...Spec, Labels: withVolumeClaims(Spec.Labels, [...claims, added]) };
+  };
+  await updateSpec({ api, kind: "nodes", name: nodeId, what, edit });
 }
 
 /**
- * Call it before the files are copied. The returned function gives the source's tasks to the
- * target. It returns false, and changes nothing, if a task has used the source in between.
+ * Gives the source's tasks to the target. Returns false, and changes nothing, if a task has used
+ * the source since it was listed.
  */
-export async function prepareSwitch(
+export async function maybeSwitchCopy(
   op: VolumeOperation,
   source: ListedCopy,
   target: ListedCopy,
-): Promise<() => Promise<boolean>> {
-  if (source.version === undefined) return await prepareLabelSwitch(op, source, target);
-  return async () => {
-    const response = await op.api.call(buildRetirement(source, { to: target.nodeId }));
-    if (response.ok || hasMessageCode(response.error, "volume-in-use")) return response.ok;
-    throw new CommandError(
-      `${toCommandError(response.error, op.what).message}\n` +
-        `The files are complete on ${target.node}. If skein volume ls still shows the users on ` +
-        `${source.node}, repeat the command with --replace.`,
-    );
-  };
+): Promise<boolean> {
+  const response = await op.api.call(buildRetirement(source, { to: target.nodeId }));
+  if (response.ok || hasMessageCode(response.error, "volume-in-use")) return response.ok;
+  throw new CommandError(
+    `${toCommandError(response.error, op.what).message}\n` +
+      `The files are complete on ${target.node}. If skein volume ls still shows the users on ` +
+      `${source.node}, repeat the command with --replace.`,
+  );
 }
 
 function buildRetirement(copy: ListedCopy, more: Record<string, string> = {}): ApiRequest {

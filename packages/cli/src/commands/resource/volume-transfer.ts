@@ -76,11 +76,6 @@ export async function prepareVolumeUpload(
   const path = `${getVolumePath(target)}${replaces ? "&replace=true" : ""}`;
   const checked = await op.api.call({ method: "POST", path: `${path}&check=true` });
   if (checked.ok) return path;
-  // A node of an earlier release ignores `replace`.
-  if (replaces && hasMessageCode(checked.error, "volume-exists")) {
-    const reason = `${target.node} runs an earlier release\nRun: skein upgrade`;
-    throw new CommandError(`Cannot ${op.what}: ${reason}`);
-  }
   throw toTransferError(op, checked.error);
 }
 
@@ -100,9 +95,6 @@ export async function changeVolumeFiles(
 
 /** A node calls every transfer a move, because it does not know the command. */
 export function toTransferError({ what }: VolumeOperation, error: ApiCallError): CommandError {
-  const message = error.message
-    .replace(/^Cannot move volume .*?: /, "")
-    // A node before 0.14.6 takes NAME@ID for an invalid name.
-    .replace(/: create \S+@.*/, " runs an earlier release\nRun: skein upgrade");
+  const message = error.message.replace(/^Cannot move volume .*?: /, "");
   return toCommandError({ ...error, message }, what);
 }

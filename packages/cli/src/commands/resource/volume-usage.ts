@@ -3,7 +3,7 @@ import type { MachineInfo } from "@skein/common/api/machine-info";
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { type AnonymousCopy, toVolumeName } from "@skein/common/model/anonymous-copy";
 import { compareNames } from "../../output/order.ts";
-import { listSlotServices, toUnlistedCopy } from "./volume-labels.ts";
+import { listSlotServices, toUnlistedCopy } from "./volume-choice.ts";
 
 export interface MeasuredCopy extends ListedCopy {
   /** Services, running or not, and standalone containers. */

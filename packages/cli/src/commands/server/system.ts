@@ -1,7 +1,6 @@
 /** `skein system …`. Unlike Docker's, `df` shows every node. */
 import { type MachineInfo, STATE_DIRECTORIES } from "@skein/common/api/machine-info";
 import { formatSize } from "../../output/text.ts";
-import { getDiskLevel } from "../../server/machine-warnings.ts";
 import { listMachines } from "../../server/machines.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { connectApi } from "../shared/requests.ts";
@@ -51,7 +50,7 @@ async function showDiskUsage(flags: GlobalFlags): Promise<void> {
         name,
         ...info.value.disk,
         free: info.value.diskFreeBytes,
-        level: getDiskLevel(info.value),
+        level: info.value.diskLevel,
         layers: sumLayers(own?.ok ? own.value.layers : []),
       };
     printNotice(`! ${name}: ${info.error}`);
@@ -59,7 +58,7 @@ async function showDiskUsage(flags: GlobalFlags): Promise<void> {
   });
   if (flags.json === true) return printJson(reports);
   const columns = [...STATE_DIRECTORIES, "free"];
-  // A size is missing if measuring took too long, or if the node is of an earlier release.
+  // A size is missing if measuring took too long.
   printTable(
     ["NODE", ...columns.map((column) => column.toUpperCase()), "LEVEL"],
     reports.map((row) => [

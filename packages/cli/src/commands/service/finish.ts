@@ -69,7 +69,6 @@ export async function finishServiceCommand(
       name,
       quiet: flags.quiet === true,
       isFollowed: flags.watch === true,
-      isSpecNew: flags.rollback !== true,
       requested: { after: version },
       timeoutMs: flags.timeout,
       startedAt,

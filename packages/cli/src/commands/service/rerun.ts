@@ -3,7 +3,7 @@ import { existsSync, realpathSync } from "node:fs";
 import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { getVariableName } from "./flags/builders.ts";
 
-/** Not below `skein.`, where older managers report an unknown label as a problem. */
+/** Not below `skein.`, where managers report an unknown label as a problem. */
 export const SOURCE_DIRECTORY_LABEL = "io.skein.directory";
 
 /** Returns undefined if both specs come from one directory. */

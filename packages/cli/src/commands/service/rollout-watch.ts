@@ -21,7 +21,7 @@ const MISCONFIGURED: ReadonlySet<string | undefined> = new Set([
 export type RequestedSpec = { readonly after: number } | { readonly digest: string | null };
 
 export interface WatchOptions {
-  /** Absent if a manager of an earlier release took the request. The newest spec then counts. */
+  /** Without it, the newest spec counts. */
   readonly requested?: RequestedSpec | undefined;
   /** Limits the whole wait, and replaces the limit on being blocked. 0 means no limit. */
   readonly timeoutMs?: number | undefined;
@@ -59,7 +59,7 @@ export class RolloutWatch {
   /** `isPortTentative`: the command still looks for the port, so another one is no mistake. */
   check(
     reported: Rollout,
-    digests: SpecDigests | undefined,
+    digests: SpecDigests,
     now: number,
     isPortTentative = false,
   ): WatchResult {
@@ -82,11 +82,10 @@ export class RolloutWatch {
   }
 
   /** Returns undefined if another change has replaced the command's. */
-  #findOwn(rollout: Rollout, digests?: SpecDigests): Omit<WatchResult, "kind"> | undefined {
+  #findOwn(rollout: Rollout, digests: SpecDigests): Omit<WatchResult, "kind"> | undefined {
     const current = rollout.current ?? rollout;
     const asReported =
       rollout.cause === "rolled-back" ? { rollout: current, rollback: rollout } : { rollout };
-    if (digests === undefined) return asReported;
     const digest = this.#resolveDigest(digests);
     const [inForce, previous] = digests.versions;
     // A service that is created held has the same spec twice.

@@ -59,7 +59,7 @@ export function formatPublishHost(addresses: readonly string[]): string {
   return addresses.length > 1 ? `{${list}}` : list;
 }
 
-/** "2/3". Managers of earlier releases give no `summary`, so jobs then show Docker's counts. */
+/** "2/3". A job without a `summary` shows Docker's counts. */
 export function formatReplicas(service: ApiService, summary?: JobSummary): string {
   if (summary !== undefined) return formatJob(summary, Date.now());
   const {

@@ -4,7 +4,9 @@ import { checkStillRequested, hasFailureOutput } from "./wait.ts";
 
 describe("a wait for a rollout", () => {
   const LOST = fail({ status: 0, message: "connection reset" });
-  const EXPLAINED = ok({ kind: "service", id: "s1", name: "web", lines: [] });
+  const rollout = { state: "complete", desired: 1, ready: 1, completed: 0 };
+  const specDigests = { versions: [{ version: 1, digest: "a" }] };
+  const EXPLAINED = ok({ kind: "service", id: "s1", name: "web", lines: [], rollout, specDigests });
 
   /** The last response repeats. Resolves to the error's text, if there is one. */
   function poll(responses: unknown[], more = {}): Promise<string> {
@@ -15,6 +17,11 @@ describe("a wait for a rollout", () => {
 
   it("outlasts a lost connection and an election", async () => {
     expect(await poll([LOST, fail({ status: 503, message: "no leader" }), EXPLAINED])).to.equal("");
+  });
+
+  it("takes a node of the same name for a removed service", async () => {
+    const node = ok({ kind: "node", id: "n1", name: "web", lines: [] });
+    expect(await poll([node])).to.contain("it was removed");
   });
 
   it("gives up at its timeout, and says that the rollout goes on", async () => {

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiService } from "@skein/common/api/objects";
-import type { Rollout, SpecRollout } from "@skein/common/api/rollout";
+import type { Rollout, SpecDigests, SpecRollout } from "@skein/common/api/rollout";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
@@ -15,13 +15,12 @@ import { type FailedService, type FailureCause, suggestRemedy } from "./advice.t
 import { waitForCertificates } from "./certificates.ts";
 import { waitForLastOutput } from "./last-output.ts";
 import { PortHint } from "./port-hint.ts";
-import { type EstimateOptions, RolloutEstimator } from "./rollout-fallback.ts";
 import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
 import { formatTrialProgress, TrialNotices } from "./trial-notices.ts";
 import { fetchPublishedHost, formatServiceUrls } from "./urls.ts";
 import { WaitReasons } from "./wait-reasons.ts";
 
-export interface ConvergeOptions extends WatchOptions, EstimateOptions {
+export interface ConvergeOptions extends WatchOptions {
   readonly api: ApiClient;
   readonly id: string;
   readonly name: string;
@@ -89,7 +88,6 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   const { name } = options;
   const progress = options.progress ?? createProgressLine(process.stderr, !options.quiet);
   const watch = new RolloutWatch(options, options.startedAt ?? performance.now());
-  const estimator = new RolloutEstimator(options);
   const reasons = new WaitReasons(name);
   const portHint = new PortHint(name, options.portHint);
   const trial = new TrialNotices(name);
@@ -97,7 +95,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
     for (;;) {
       const explained = await fetchExplanation(options);
       if (explained === undefined) return { text: "removed" };
-      const reported = explained.rollout ?? (await estimateRollout(options, estimator, explained));
+      const { rollout: reported } = explained;
       const now = performance.now();
       const port = await options.reviewPort?.(now, reported.cause === "update-paused");
       const result = watch.check(reported, explained.specDigests, now, port === "tentative");
@@ -127,9 +125,10 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
 
 /** Fails if another change has replaced the requested one. For a wait that ended a while ago. */
 export async function checkStillRequested(options: ConvergeOptions): Promise<void> {
-  const { rollout, specDigests } = (await fetchExplanation(options)) ?? {};
-  const result = rollout && new RolloutWatch(options, 0).check(rollout, specDigests, 0);
-  if (result?.kind === "superseded") throw new SupersededError(options.name);
+  const explained = await fetchExplanation(options);
+  if (explained === undefined) return;
+  const { kind } = new RolloutWatch(options, 0).check(explained.rollout, explained.specDigests, 0);
+  if (kind === "superseded") throw new SupersededError(options.name);
 }
 
 /** Runs a wait. A signal ends the process as usual, after a notice that nothing was cancelled. */
@@ -147,13 +146,22 @@ export async function withInterruptNotice<T>(wait: () => Promise<T>): Promise<T>
   }
 }
 
+interface ServiceExplanation extends ExplainResponse {
+  readonly rollout: Rollout;
+  readonly specDigests: SpecDigests;
+}
+
 /** Returns undefined if the service is gone, as was requested. */
-async function fetchExplanation(options: ConvergeOptions): Promise<ExplainResponse | undefined> {
+async function fetchExplanation(options: ConvergeOptions): Promise<ServiceExplanation | undefined> {
   const { name, requested } = options;
   const response = await pollExplanation(options);
-  if (response.ok) return response.value;
+  if (response.ok) {
+    const { rollout, specDigests } = response.value;
+    if (rollout && specDigests) return { ...response.value, rollout, specDigests };
+  }
   const what = `watch service ${name}`;
-  if (response.error.status === 404) {
+  // Without the service, its name may match a node or a task.
+  if (response.ok || response.error.status === 404) {
     if (requested && "digest" in requested && requested.digest === null) return undefined;
     throw new SupersededError(name, `Cannot ${what}: it was removed`);
   }
@@ -182,17 +190,6 @@ export function isUnavailable({ status, code }: ApiCallError): boolean {
 export function fetchService({ api, id, name }: ConvergeOptions): Promise<ApiService> {
   const query = { codes: "1" };
   return callRoute(api, "GET /services/{id}", `watch service ${name}`, { id, query });
-}
-
-async function estimateRollout(
-  options: ConvergeOptions,
-  estimator: RolloutEstimator,
-  explained: ExplainResponse,
-): Promise<Rollout> {
-  const { api, id, name } = options;
-  const service = await fetchService(options);
-  const tasks = await listTasks(api, [`service=${id}`], `watch service ${name}`);
-  return estimator.estimate({ service, tasks, explained }, performance.now());
 }
 
 function printNotices(progress: ProgressLine, lines: readonly string[]): void {

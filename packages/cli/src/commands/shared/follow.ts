@@ -77,7 +77,7 @@ export async function* streamTrafficSamples(
     if (response.ok && response.value.statusCode === 200) {
       for await (const { traffic } of readLiveLines(response.value)) if (traffic) yield traffic;
     } else {
-      // An older manager has no live stream, and a busy one may be at its limit of streams.
+      // A busy manager may be at its limit of streams.
       if (response.ok) response.value.destroy();
       yield await callRoute(api, "GET /skein/v1/traffic", what);
     }

@@ -127,7 +127,6 @@ export function buildFilterQuery(args: readonly string[], what: string): Record<
 
 /**
  * Lists the tasks that match the `key=value` filters in `args`, without their specs and networks.
- * A manager of an earlier version ignores `brief` and sends them.
  */
 export function listTasks(
   api: ApiClient,

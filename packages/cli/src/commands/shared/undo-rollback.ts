@@ -3,7 +3,7 @@ import { confirm } from "./confirm.ts";
 import { findCallError } from "./requests.ts";
 import { CommandError, printNotice } from "./target.ts";
 
-/** `send` adds the query to its request. A manager of an earlier release ignores it. */
+/** `send` adds the query to its request. */
 export async function sendRollback<T>(
   what: string,
   send: (query: Readonly<Record<string, string>>) => Promise<T>,

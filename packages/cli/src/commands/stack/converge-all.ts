@@ -14,7 +14,7 @@ const POLL_STAGGER_MS = 20;
 export interface StackWaitOptions extends Pick<ConvergeOptions, "quiet" | "timeoutMs"> {
   /** When the command began to wait. `timeoutMs` counts from here. */
   readonly startedAt: number;
-  /** The requested spec of each service, or null. A manager of an earlier release reports none. */
+  /** The requested spec of each service, or null. Without them, the newest specs count. */
   readonly digests: Readonly<Record<string, string | null>> | undefined;
 }
 
@@ -27,7 +27,7 @@ export async function waitForServices(
   const getOptions = (name: string): ConvergeOptions => {
     const digest = digests?.[name];
     const requested = digest === undefined ? undefined : { digest };
-    return { api, id: name, name, quiet, requested, timeoutMs, startedAt, awaitsHeld: true };
+    return { api, id: name, name, quiet, requested, timeoutMs, startedAt };
   };
   const progress = createProgressLine(process.stderr, !quiet);
   const done = new AbortController();

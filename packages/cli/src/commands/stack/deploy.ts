@@ -13,7 +13,7 @@ import type { ResolvedStack } from "../../stack/resolve.ts";
 import { describeSource } from "../../stack/source.ts";
 import { buildImage } from "../image/build-image.ts";
 import { type AcceptFlags, checkLosses } from "../shared/accept-losses.ts";
-import { connectApi, retryOnConflict, toCommandError } from "../shared/requests.ts";
+import { callRoute, connectApi, retryOnConflict, toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import {
   checkAgainstStack,
@@ -28,6 +28,7 @@ import {
   checkMissingFiles,
   deployWithPaths,
   describeUploads,
+  type PreparedPaths,
   prepareProjectPaths,
 } from "./send-paths.ts";
 import { type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
@@ -67,28 +68,25 @@ async function sendAndWait(
   const api = await connectApi(flags, what);
   checkOverrideFile(stack, flags, what);
   printSources(stack, flags);
-  // A manager of an earlier release has no clock.
-  const clock = await tryCallRoute(api, "GET /skein/v1/clock");
-  const session = { api, flags, what, attempt, started: clock.ok ? clock.value.Now : undefined };
+  const { Now: started } = await callRoute(api, "GET /skein/v1/clock", what);
+  const session = { api, flags, what, attempt, started };
 
   // A build moves the tags of the stack's images, so this comes first.
   const source = describeSource(stack);
   await checkAgainstStack(session, stack, source);
   await checkAbsoluteBinds(session, stack, flags.detach === true);
-  let prepared = await prepareProjectPaths(session, stack);
-  const getPaths = () => (typeof prepared === "string" ? undefined : prepared);
-  if (!flags.allowMissingFiles)
-    checkMissingFiles(session, stack, getPaths(), flags.build !== false);
-  const images = await buildStackImages(api, getPaths()?.stack ?? stack, flags);
+  let paths = await prepareProjectPaths(session, stack);
+  if (!flags.allowMissingFiles) checkMissingFiles(session, stack, paths, flags.build !== false);
+  const images = await buildStackImages(api, paths?.stack ?? stack, flags);
 
   // Another revision may have come during the build, and changed what the paths are.
   const response = await retryOnConflict(async (count) => {
-    if (count > 1) prepared = await prepareProjectPaths(session, stack);
-    return sendStack(session, { stack, source, prepared, images });
+    if (count > 1) paths = await prepareProjectPaths(session, stack);
+    return sendStack(session, { stack, source, paths, images });
   });
   await reportAndWait(api, name, response, {
     ...flags,
-    paths: getPaths()?.plan.paths,
+    paths: paths?.plan.paths,
     file: stack.fileNames,
   });
 }
@@ -99,23 +97,22 @@ interface Session {
   readonly what: string;
   readonly attempt: { mayBeAccepted: boolean };
   /** The cluster's clock when the command started. */
-  readonly started: string | undefined;
+  readonly started: string;
 }
 
 interface BuiltStack {
   readonly stack: LoadedStack;
   readonly source: SourceRecord;
-  readonly prepared: Awaited<ReturnType<typeof prepareProjectPaths>>;
+  readonly paths: PreparedPaths | undefined;
   readonly images: ReadonlyMap<string, string>;
 }
 
 async function sendStack(
   session: Session,
-  { stack, source, prepared, images }: BuiltStack,
+  { stack, source, paths, images }: BuiltStack,
 ): Promise<DeployedStack> {
   const { api, flags, what, attempt, started } = session;
   const { name } = stack;
-  const paths = typeof prepared === "string" ? undefined : prepared;
   const built = withBuiltImages(paths?.stack ?? stack, images);
   const mode = flags.resolveImage ?? "always";
   const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
@@ -131,8 +128,9 @@ async function sendStack(
     const query = {
       ...(flags.replaceLabels && { "replace-labels": "1" }),
       ...(isDry && { "dry-run": "1" }),
-      ...(prepared !== "unsupported" && { paths: "1" }),
-      ...(started !== undefined && { started }),
+      // Without it, a manager of 0.16.0 never rolls the deployment back by itself.
+      paths: "1",
+      started,
     };
     const options = { id: name, query, headers, body };
     const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);

@@ -30,8 +30,7 @@ export function decidePatience(stack: StackResponse, number: number, end: Rollou
   if (!Supervised) {
     // A failed deployment that was left in place succeeds once its rollouts are complete.
     const mayRecover = end.kind === "complete" && failure !== undefined && failure.cause !== "site";
-    // A manager of an earlier release reports only `MayReturn`.
-    return mayRecover || MayReturn ? "brief" : "none";
+    return mayRecover ? "brief" : "none";
   }
   if (end.kind === "complete") return "full";
 

@@ -94,10 +94,9 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     if (isLost || !isRelated) continue;
 
     const reason = explainKept({ name: stack, services: own, external }, copy, onDisk);
-    const fault = info.ok ? "it runs an earlier release" : info.error;
     if (reason !== undefined) printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
-    else if (onDisk?.stack === stack) found.copies.push(copy);
-    else found.errors.push(`Cannot remove volume ${volume} from node ${node}: ${fault}`);
+    else if (info.ok) found.copies.push(copy);
+    else found.errors.push(`Cannot remove volume ${volume} from node ${node}: ${info.error}`);
   }
   return found;
 }

@@ -6,14 +6,12 @@ import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import os from "node:os";
 import { basename, dirname } from "node:path";
 import type { EngineMount } from "@skein/common/api/container-shape";
-import { formatFeatureRelease } from "@skein/common/api/feature-releases";
 import type { ApiService } from "@skein/common/api/objects";
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
 import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
 import { STACK_LABEL } from "@skein/common/model/stack";
-import { RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { type PathRecord, readPathRecord } from "@skein/compose/path-record";
 import type { ComposeDiagnostic, YamlTree } from "@skein/compose/tree";
@@ -38,8 +36,8 @@ import { listProjectPaths, type ProjectPath } from "../../stack/project-paths/us
 import { packVolumePaths } from "../../stack/project-paths/volume-archive.ts";
 import { readBoundedFile } from "../../stack/read-text.ts";
 import { pushBundle } from "../image/push-bundle.ts";
-import { editLabelledSlots, toUnlistedCopy } from "../resource/volume-labels.ts";
-import { fetchVolumeList } from "../resource/volume-table.ts";
+import { toUnlistedCopy } from "../resource/volume-choice.ts";
+import { claimUploadedCopy, fetchVolumeList } from "../resource/volume-table.ts";
 import { prepareVolumeUpload, toTransferError } from "../resource/volume-transfer.ts";
 import { buildFilterQuery, callRoute, getServiceName, toCommandError } from "../shared/requests.ts";
 import {
@@ -75,19 +73,18 @@ export interface PreparedPaths {
   readonly revision: number;
 }
 
-/** Changes nothing. Returns `unsupported` if the cluster can only bind the paths. */
+/** Changes nothing. Undefined if the stack has no such paths. */
 export async function prepareProjectPaths(
   session: PathSession,
   stack: LoadedStack,
-): Promise<PreparedPaths | "none" | "unsupported"> {
+): Promise<PreparedPaths | undefined> {
   const { api, what } = session;
   const refuse = (findings: readonly ComposeDiagnostic[]) => toRefusal(what, stack, findings);
   const found = listProjectPaths(stack.tree, stack.pathKeys);
   if (!found.ok) throw refuse(found.error);
-  if (found.value.length === 0) return "none";
+  if (found.value.length === 0) return undefined;
   const revisions = await fetchStoredRevisions(api, stack.name, what);
   const facts = await gatherFacts(session, stack, { paths: found.value, revisions });
-  if (facts === undefined) return "unsupported";
   const planned = planProjectPaths(found.value, facts);
   if (!planned.ok) {
     throw refuse(
@@ -136,7 +133,7 @@ export async function checkAbsoluteBinds(
       !deployed.some(({ service, source }) => service === use.service && source === use.source),
   );
   const nodes = await checkPathsOnNodes(session, [...new Set(added.map(({ source }) => source))]);
-  const missing = nodes === undefined ? [] : findMissingBinds(added, nodes);
+  const missing = findMissingBinds(added, nodes);
   if (missing.length > 0 && !isDetached) throw toRefusal(session.what, stack, missing);
   for (const finding of missing) printNotice(stack.formatFinding(finding));
 }
@@ -175,7 +172,7 @@ async function gatherFacts(
   session: PathSession,
   { name: stack, around, tree }: LoadedStack,
   { paths, revisions }: { readonly paths: readonly ProjectPath[]; readonly revisions: Revisions },
-): Promise<PathFacts | undefined> {
+): Promise<PathFacts> {
   const { api, flags, what } = session;
   const stored = new Map(revisions.flatMap((revision) => [...readRevisionPaths(revision)]));
   const binds = await fetchDeployedBinds(session, stack);
@@ -184,12 +181,6 @@ async function gatherFacts(
   const asked = [around.directory, ...sources, ...earlier, ...binds.map(({ source }) => source)];
   const nodes = await checkPathsOnNodes(session, [...new Set(asked)]);
   const isLocalCluster = findLocalCluster(flags) !== undefined;
-  if (nodes === undefined) {
-    const release = formatFeatureRelease("mountSources");
-    const reason = `the cluster's managers must all run ${release} to receive files`;
-    if (!isLocalCluster) printNotice(`relative paths are mounted from the nodes: ${reason}`);
-    return undefined;
-  }
   const hostname = os.hostname();
   const isHere = ({ Hostname, Found }: NodePaths): boolean =>
     Hostname === hostname && Found.includes(around.directory);
@@ -230,29 +221,27 @@ async function fetchDeployedBinds(
   });
 }
 
-/** Returns undefined if the cluster is too old. Asks once more if a node gave no answer. */
+/** Asks once more if a node gave no answer. */
 async function checkPathsOnNodes(
   session: PathSession,
   paths: readonly string[],
-): Promise<readonly NodePaths[] | undefined> {
+): Promise<readonly NodePaths[]> {
   const first = await askNodes(session, paths);
   const hasAnswered = (node: NodePaths): boolean => node.Error === undefined;
-  if (first === undefined || first.every(hasAnswered)) return first;
+  if (first.every(hasAnswered)) return first;
   const second = await askNodes(session, paths);
-  return second?.map((node) => first.filter(hasAnswered).find(({ ID }) => ID === node.ID) ?? node);
+  return second.map((node) => first.filter(hasAnswered).find(({ ID }) => ID === node.ID) ?? node);
 }
 
 async function askNodes(
   { api, what }: PathSession,
   paths: readonly string[],
-): Promise<readonly NodePaths[] | undefined> {
+): Promise<readonly NodePaths[]> {
   const nodes = new Map<string, NodePaths>();
   for (let at = 0; at < paths.length; at += PATH_CHECK_PATHS_MAX) {
     const body = { Paths: paths.slice(at, at + PATH_CHECK_PATHS_MAX) };
-    const response = await tryCallRoute(api, "POST /skein/v1/paths/check", { body });
-    if (!response.ok && response.error.status !== 404) throw toCommandError(response.error, what);
-    if (!response.ok || response.value.AcceptsMounts !== true) return undefined;
-    for (const node of response.value.Nodes) {
+    const { Nodes } = await callRoute(api, "POST /skein/v1/paths/check", what, { body });
+    for (const node of Nodes) {
       const earlier = nodes.get(node.ID);
       nodes.set(node.ID, {
         ...earlier,
@@ -355,8 +344,7 @@ async function fillVolume(
     const sent = await api.upload(path, { type: "application/x-tar", content });
     if (!sent.ok && sent.error.status !== 0) throw toTransferError(op, sent.error);
     if (!sent.ok) throw new CommandError(`Cannot ${op.what}: ${sent.error.message}`);
-    // Without a claim, the scheduler would not wait for a copy that has no files.
-    await editLabelledSlots(op, copy, (now) => (now.length > 0 ? now : [RESTORED_VOLUME_SLOT]));
+    await claimUploadedCopy(op, copy);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     const { copies } = await fetchVolumeList(api, what, volume).catch(() => ({ copies: [] }));

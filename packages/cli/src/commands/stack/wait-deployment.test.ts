@@ -32,8 +32,6 @@ describe("the patience for a deployment's outcome", () => {
   const CASES: readonly [string, RolloutsEnd["kind"], StackResponse, Patience][] = [
     ["it succeeded", "complete", stack({}, { Outcome: "succeeded" }), "none"],
     ["the site is judged", "complete", stack(SUPERVISED, DEPLOYING), "full"],
-    ["an old manager may roll back", "failed", stack({ MayReturn: true }, DEPLOYING), "brief"],
-    ["an old manager will not", "complete", stack({}, DEPLOYING), "none"],
     ["it was replaced", "complete", stack(GUARDED, { Outcome: "superseded" }, DEPLOYING), "none"],
     ["a rollback is being decided", "failed", stack(GUARDED, DEPLOYING), "full"],
     ["its service pauses", "failed", stack(GUARDED, { ...DEPLOYING, Compose: PAUSES }), "brief"],

@@ -30,10 +30,8 @@ export interface DeploymentWait extends Omit<StackWaitOptions, "digests"> {
 export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
   const { api, stack, response, timeoutMs, startedAt } = wait;
   const { Changes, Revision: revision, SpecDigests: digests } = response;
-  // A removal can be held too. A manager of an earlier release does not report for how long.
-  const names = Changes.filter(({ Kind }) => Kind === "service")
-    .filter(({ Action }) => Action !== "remove" || digests !== undefined)
-    .map(({ Name }) => Name);
+  // A removal can be held too.
+  const names = Changes.filter(({ Kind }) => Kind === "service").map(({ Name }) => Name);
   const deadline = timeoutMs ? startedAt + timeoutMs : Number.POSITIVE_INFINITY;
   const first = await waitForServices(api, names, { ...wait, digests }).catch(toFailure);
   const end = toRolloutsEnd(stack, first ?? undefined);
@@ -61,13 +59,12 @@ export async function waitForDeployment(wait: DeploymentWait): Promise<void> {
   }
 
   if (isJoined) {
-    const kept = names.filter((name) => digests?.[name] !== null);
+    const kept = names.filter((name) => digests[name] !== null);
     await waitForServices(api, kept, { ...wait, digests: undefined });
   }
   await reportSuccess(wait, read.value);
 }
 
-/** A manager of an earlier release reports success even if the update replaced the new version. */
 function followsJoin({ state, patience }: PolledStack, number: number): boolean {
   const own = findRevision(state, number);
   if (!own?.Started || isReplaced(state, number)) return false;
@@ -201,7 +198,7 @@ async function readOutcome(
   }
   if (end !== undefined) return { site, end, target };
 
-  // The supervision also ends if the previous version fails, and an earlier release has none.
+  // The supervision also ends if the previous version fails.
   const names = undo.filter(({ action }) => action === "returned").map(({ service }) => service);
   const options = { ...wait, digests: undefined };
   const stuck = await waitForServices(wait.api, names, options).catch(toFailure);

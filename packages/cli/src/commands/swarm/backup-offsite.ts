@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MachineInfo } from "@skein/common/api/machine-info";
 import { errorMessage } from "@skein/common/error-message";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
-import { OLD_MANAGER } from "@skein/common/model/features";
 import {
   OFFSITE_SCHEDULE_DEFAULT,
   OFFSITE_SECRET,
@@ -17,14 +16,13 @@ import {
 } from "@skein/common/model/offsite-destination";
 import { WRONG_PASSPHRASE } from "@skein/common/system/restic/restic-error";
 import type { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { fetchMachineReport } from "../../server/machines.ts";
 import { readTextFile } from "../../stack/read-text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
-import { callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import { callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -60,12 +58,6 @@ const UNUSED_STANDBYS =
 
 /** Says what the change means, and returns the value of the label. */
 function announceCoverage(before: OffsiteResponse, flags: OffsiteFlags): string | undefined {
-  if (before.coverage === undefined) {
-    const text = `Cannot cover all volumes: ${OLD_MANAGER}`;
-    if (flags.coverage === "all") throw new CommandError(text);
-    if (!flags.coverage && !before.destination) printNotice(text);
-    return undefined;
-  }
   const usual = before.coverage === "unset" && !before.schedule ? "all" : undefined;
   const { coverage = usual } = flags;
   const wasAll = before.coverage === "all" && before.schedule;
@@ -86,7 +78,7 @@ export async function configureOffsite(to: string, flags: OffsiteFlags): Promise
   const { credentialsFile: file } = flags;
   const credentials = file === undefined ? undefined : orFail(readTextFile(file), what);
   const api = await connectApi(flags, what);
-  const before = await requireOffsite(api, what);
+  const before = await callRoute(api, ROUTE, what);
   const coverage = announceCoverage(before, flags);
   const isSame = before.destination === url;
   const passphrases = await listPassphrases(flags, isSame, what);
@@ -149,7 +141,7 @@ async function storeDestination(
 export async function backUpOffsiteNow(flags: OffsiteFlags): Promise<void> {
   const what = "back up off site";
   const api = await connectApi(flags, what);
-  const before = await requireOffsite(api, what);
+  const before = await callRoute(api, ROUTE, what);
   if (before.schedule === null) {
     const remedy = "Run: skein backup --to DESTINATION";
     throw new CommandError(`Cannot ${what}: this cluster writes no off-site backups\n${remedy}`);
@@ -160,31 +152,14 @@ export async function backUpOffsiteNow(flags: OffsiteFlags): Promise<void> {
 async function turnOff(flags: GlobalFlags): Promise<void> {
   const what = "stop the off-site backups";
   const api = await connectApi(flags, what);
-  const { destination, coverage } = await requireOffsite(api, what);
+  const { destination, coverage } = await callRoute(api, ROUTE, what);
   await updateClusterLabels(api, what, { "skein.backup.offsite": BACKUP_SCHEDULE_OFF });
   if (coverage === "all") printNotice(UNUSED_STANDBYS);
-  if (flags.json === true) return printJson(await requireOffsite(api, what));
+  if (flags.json === true) return printJson(await callRoute(api, ROUTE, what));
   print("Off-site backups are off.");
   if (destination === null) return;
   print(`Those at ${destination} stay, and can still be restored.`);
   print(`To delete the stored credentials, run: skein secret rm ${OFFSITE_SECRET}`);
-}
-
-/** Undefined if the leader runs an earlier release. */
-export async function findOffsite(
-  api: ApiClient,
-  what: string,
-): Promise<OffsiteResponse | undefined> {
-  const state = await tryCallRoute(api, ROUTE);
-  if (state.ok) return state.value;
-  if (state.error.status === 404) return undefined;
-  throw toCommandError(state.error, what);
-}
-
-async function requireOffsite(api: ApiClient, what: string): Promise<OffsiteResponse> {
-  const state = await findOffsite(api, what);
-  if (state !== undefined) return state;
-  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 async function requestBackups(
@@ -193,13 +168,13 @@ async function requestBackups(
   labels: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
   const what = "back up off site";
-  let state = await requireOffsite(api, what);
+  let state = await callRoute(api, ROUTE, what);
   // A volume that counts as empty may have files by now. Its node reports them when it measures.
   await measureVolumes(api, state, 0);
   await updateClusterLabels(api, what, { ...labels, "skein.backup.offsite-request": createId() });
   await poll(
     async () => {
-      state = await requireOffsite(api, what);
+      state = await callRoute(api, ROUTE, what);
       const pending = listItems(state).filter((item) => item.state === "pending");
       return pending.length === 0
         ? undefined

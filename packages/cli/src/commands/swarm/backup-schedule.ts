@@ -6,15 +6,13 @@ import {
   BACKUP_SCHEDULE_OFF,
   type BackupScheduleResponse,
 } from "@skein/common/model/backup-schedule";
-import { OLD_MANAGER } from "@skein/common/model/features";
 import type { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
-import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
+import { callApi, callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -23,7 +21,7 @@ import {
   printJson,
   printTable,
 } from "../shared/target.ts";
-import { findOffsite, measureVolumes, printOffsite } from "./backup-offsite.ts";
+import { measureVolumes, printOffsite } from "./backup-offsite.ts";
 import { hasPassphraseSource, readNewPassphrase } from "./passphrase.ts";
 
 export interface BackupScheduleFlags extends GlobalFlags {
@@ -42,8 +40,6 @@ const ROUTE = "GET /skein/v1/backup/schedule";
 export async function scheduleBackups(flags: BackupScheduleFlags): Promise<void> {
   const what = "schedule backups";
   const api = await connectApi(flags, what);
-  const probe = await tryCallRoute(api, ROUTE);
-  if (!probe.ok && probe.error.status === 404) throw earlierReleaseError(what);
   const { Spec } = await callRoute(api, "GET /swarm", what);
   const cron = flags.schedule ?? Object(Spec["Labels"])["skein.backup.schedule"];
   const isOff = (cron ?? BACKUP_SCHEDULE_OFF) === BACKUP_SCHEDULE_OFF;
@@ -68,26 +64,17 @@ export async function scheduleBackups(flags: BackupScheduleFlags): Promise<void>
 export async function showBackupSchedule(flags: GlobalFlags): Promise<void> {
   const what = "show the scheduled backups";
   const api = await connectApi(flags, what);
-  const state = await tryCallRoute(api, ROUTE);
-  if (!state.ok) {
-    throw state.error.status === 404
-      ? earlierReleaseError(what)
-      : toCommandError(state.error, what);
-  }
-  const found = await findOffsite(api, what);
-  if (!found?.destination && !found?.volumes.length) return printSchedule(state.value, flags);
+  const state = await callRoute(api, ROUTE, what);
+  const found = await callRoute(api, "GET /skein/v1/backup/offsite", what);
+  if (!found.destination && found.volumes.length === 0) return printSchedule(state, flags);
   const offsite = await measureVolumes(api, found);
-  if (flags.json === true) return printJson({ ...state.value, offsite });
+  if (flags.json === true) return printJson({ ...state, offsite });
   printOffsite(offsite);
-  const { schedule, managers } = state.value;
+  const { schedule, managers } = state;
   if (schedule === null && managers.every(({ saved }) => saved === undefined)) return;
   print("");
   print("On the managers' disks:");
-  printSchedule(state.value, flags);
-}
-
-function earlierReleaseError(what: string): CommandError {
-  return new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
+  printSchedule(state, flags);
 }
 
 /** Returns the step that stores the passphrase. A stored one stays unless another is given. */

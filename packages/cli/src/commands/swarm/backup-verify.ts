@@ -1,13 +1,12 @@
 /** `skein backup --verify`: the leader restores the newest off-site backup to scratch space. */
 import { randomUUID } from "node:crypto";
 import type { EndpointResponse } from "@skein/common/api/responses";
-import { OLD_MANAGER } from "@skein/common/model/features";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { formatCopyId } from "../resource/volume-set-text.ts";
 import { connectApi, toCommandError } from "../shared/requests.ts";
-import { CommandError, type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
+import { type GlobalFlags, print, printJson, printNotice } from "../shared/target.ts";
 import { formatBackupTime } from "./select-backup.ts";
 
 export async function verifyOffsite(flags: GlobalFlags): Promise<void> {
@@ -22,10 +21,7 @@ export async function verifyOffsite(flags: GlobalFlags): Promise<void> {
   for (;;) {
     const reply = await tryCallRoute(api, "POST /skein/v1/backup/verify", { query });
     line.done();
-    if (!reply.ok) {
-      if (reply.error.status === 404) throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
-      throw toCommandError(reply.error, what);
-    }
+    if (!reply.ok) throw toCommandError(reply.error, what);
     const { isDone, progress } = reply.value;
     if (isDone) return printResults(reply.value, flags);
     if (progress === undefined) continue;

@@ -1,6 +1,5 @@
 /** `skein context create`, `ls` and `rm`: the client certificates of a cluster. */
 import { join } from "node:path";
-import { OLD_MANAGER } from "@skein/common/model/features";
 import { signKeyProof } from "@skein/common/system/tls/ca-client";
 import { generateNodeKey } from "@skein/common/system/tls/certificates";
 import {
@@ -11,11 +10,10 @@ import {
   readClientContexts,
   writeClientContext,
 } from "../../api/contexts.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import { shellQuote } from "../../output/text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
-import { callRoute, connectApi, unwrapResponse } from "../shared/requests.ts";
+import { callRoute, connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -67,12 +65,7 @@ async function create(name: string, flags: CreateFlags): Promise<void> {
   const { readOnly = false } = flags;
   const proof = signKeyProof(readOnly ? "read-only-client" : "client", key);
   const body = { name, ...proof, ...life, readOnly };
-  const response = await tryCallRoute(api, "POST /skein/v1/clients", { body });
-  // A released manager without read-only clients rejects their proof with this text.
-  if (readOnly && !response.ok && response.error.message.includes("invalid proof")) {
-    throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
-  }
-  const issued = unwrapResponse(response, what);
+  const issued = await callRoute(api, "POST /skein/v1/clients", what, { body });
   const context = { name, hosts: issued.hosts, directory: join(root, name) };
   writeClientContext(context, {
     ca: issued.caPem,

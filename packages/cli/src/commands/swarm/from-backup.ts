@@ -5,11 +5,9 @@ import { isRemoteDestination } from "@skein/common/model/offsite-destination";
 import { deriveBackupKey } from "@skein/common/system/backup/backup-file";
 import type { BackupSource } from "@skein/common/wire/backup";
 import type { ApiClient } from "../../api/client.ts";
-import { readServerVersion } from "../help/version.ts";
 import { printMigrations } from "../resource/volume-migrations.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseTimeFlag } from "../shared/flag-parsers.ts";
-import { callApi } from "../shared/requests.ts";
 import { CommandError, orFail } from "../shared/target.ts";
 import { PASSPHRASE_FILE_OPTION, printRehearsalNotice } from "./backup.ts";
 import { readPassphraseCandidates } from "./passphrase.ts";
@@ -20,9 +18,6 @@ export interface FromBackupFlags extends OffsiteRestoreFlags {
   readonly fromBackup?: string;
   readonly rehearsal?: boolean;
 }
-
-/** Releases that would ignore a rehearsal and a destination in the request. */
-const EARLIER_RELEASE = /^0\.[0-6]\./;
 
 export function addFromBackupOptions(command: SkeinCommand): SkeinCommand {
   return command
@@ -59,7 +54,6 @@ export async function createWithBackup(
     if (rehearsal !== true) return { nodeId: await create() };
     throw new CommandError("Cannot create a rehearsal without a backup\nAdd --from-backup.");
   }
-  if (isDestination || rehearsal === true) await checkNodeRelease(api);
   const restore = async (backup: BackupSource): Promise<unknown> => {
     const nodeId = await create(rehearsal === true ? { ...backup, isRehearsal: true } : backup);
     if (rehearsal === true) printRehearsalNotice("");
@@ -97,11 +91,4 @@ function isDirectory(path: string): boolean {
   } catch {
     return false;
   }
-}
-
-async function checkNodeRelease(api: ApiClient): Promise<void> {
-  const what = "restore the cluster";
-  const version = readServerVersion(await callApi(api, { method: "GET", path: "/version" }, what));
-  if (!EARLIER_RELEASE.test(version)) return;
-  throw new CommandError(`Cannot ${what}: this machine's node runs ${version}\nRun: skein upgrade`);
 }

@@ -1,12 +1,8 @@
 /** The flags of `skein swarm update` for a CDN or load balancer in front. */
-import { OLD_MANAGER } from "@skein/common/model/features";
 import { splitSettingList } from "@skein/common/model/labels/cluster-values";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { InvalidArgumentError } from "commander";
-import type { ApiClient } from "../../api/client.ts";
-import { tryCallRoute } from "../../api/typed-call.ts";
 import type { SkeinCommand } from "../shared/command.ts";
-import { CommandError } from "../shared/target.ts";
 
 export interface IngressFlags {
   readonly trustedProxies?: string;
@@ -50,13 +46,6 @@ export function toIngressLabels(flags: IngressFlags): Readonly<Record<string, st
     "skein.ingress.idle-timeout": flags.idleTimeout,
     "skein.ingress.error-pages": flags.errorPages,
   });
-}
-
-/** An earlier release would store the labels and ignore them. It lacks this route too. */
-export async function requireIngressSettings(api: ApiClient, what: string): Promise<void> {
-  const probe = await tryCallRoute(api, "GET /skein/v1/backup/offsite");
-  if (probe.ok || probe.error.status !== 404) return;
-  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 function collectList(value: string, previous = ""): string {

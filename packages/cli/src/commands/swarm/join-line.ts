@@ -82,7 +82,6 @@ export function suggestAdvertise(flags: GlobalFlags): string {
 /** The new machine cannot verify the manager's certificate yet, so it checks the file's digest. */
 async function printDownloadLine(api: ApiClient, remote: string, command: string): Promise<void> {
   const served = await tryCallRoute(api, "GET /skein/v1/package");
-  // An older manager serves no package.
   if (!served.ok) return;
   const remedy = `Install nodejs ${NODE_VERSION_RANGE}, curl and tar.`;
   const stop = `echo "Cannot join: $p is missing. ${remedy}" >&2; exit 1`;

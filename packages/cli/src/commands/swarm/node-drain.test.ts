@@ -57,10 +57,8 @@ describe("the wait for a drain", () => {
     expect(await wait(() => silence)).to.deep.equal(["Cannot wait: no leader", 2]);
   });
 
-  it("tells a removed node from a manager that lacks the route", async () => {
+  it("fails at once if the node was removed", async () => {
     const [removed] = await wait(() => ({ status: 404, message: "node w1 not found" }));
-    const [old] = await wait(() => ({ status: 404, message: "page not found" }));
     expect(removed).to.contain("node w1 not found");
-    expect(old).to.contain("a manager needs an upgrade");
   });
 });

@@ -2,14 +2,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { DrainItem, DrainReport } from "@skein/common/api/drain-response";
-import { hasMessageCode } from "@skein/common/model/message-codes";
-import type { ApiCallError, ApiClient } from "../../api/client.ts";
+import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { DRAIN_STALL_MS } from "../../limits.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { describePhase, describeProgress } from "../resource/volume-set-text.ts";
 import { toCommandError } from "../shared/requests.ts";
-import { CommandError, print, printNotice } from "../shared/target.ts";
+import { print, printNotice } from "../shared/target.ts";
 
 const DRAIN_POLL_MS = 500;
 /** The wait ends after this long without a response, which is enough for an election. */
@@ -44,7 +43,7 @@ export async function pollDrain(deps: DrainWaitDeps, what: string): Promise<Drai
     if (!response.ok) {
       const isTemporary = response.error.status === 0 || response.error.status >= 500;
       if (isTemporary && deps.now() - respondedAt < DRAIN_SILENCE_MS) continue;
-      throw toWaitError(response.error, what);
+      throw toCommandError(response.error, what);
     }
 
     const report = response.value;
@@ -58,14 +57,6 @@ export async function pollDrain(deps: DrainWaitDeps, what: string): Promise<Drai
     if (report.outcome === "draining") deps.show(report);
     previous = report;
   }
-}
-
-function toWaitError(error: ApiCallError, what: string): CommandError {
-  const lacksRoute = error.status === 404 && !hasMessageCode(error, "node-not-found");
-  if (!lacksRoute) return toCommandError(error, what);
-
-  const remedy = "The drain continues. Follow it with skein node ps and skein volume ls.";
-  return new CommandError(`Cannot ${what}: a manager needs an upgrade\n${remedy}`);
 }
 
 /** Prints each step once. A terminal also shows how many bytes have been copied. */
@@ -118,7 +109,7 @@ export function printDrainReport({ outcome, summary, items }: DrainReport): void
   }
 }
 
-/** Of all kinds, or of one. Prints nothing if the request fails, as with an older manager. */
+/** Of all kinds, or of one. Prints nothing if the request fails. */
 export async function printPendingDrainItems(
   api: ApiClient,
   name: string,

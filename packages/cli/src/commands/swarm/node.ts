@@ -6,6 +6,7 @@ import type { VolumeSetList } from "@skein/common/api/volume-set-responses";
 import { parseAssignments } from "@skein/common/image/config";
 import { explainEvenManagerCount } from "@skein/common/model/manager-count";
 import { isNodeReserved } from "@skein/common/model/node";
+import { explainVolumeLabel, isVolumeLabel } from "@skein/common/model/volume-claims";
 import { Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -26,6 +27,7 @@ import {
   updateSpec,
 } from "../shared/requests.ts";
 import {
+  CommandError,
   createAddressMapper,
   type GlobalFlags,
   print,
@@ -161,6 +163,8 @@ async function listNodeTasks(names: readonly string[], flags: ListFlags): Promis
 
 async function update(name: string, flags: UpdateFlags): Promise<void> {
   const what = `update node ${name}`;
+  const shown = flags.labelRm?.find(isVolumeLabel);
+  if (shown !== undefined) throw new CommandError(`Cannot ${what}: ${explainVolumeLabel(shown)}`);
   const api = await connectApi(flags, what);
   const edit = ({ Spec }: ApiNode) => {
     const Labels = {

@@ -94,7 +94,7 @@ interface Workspace {
   readonly isInStateDir: boolean;
 }
 
-/** An earlier release does not name its state directory, and another user's must stay as it is. */
+/** Another user's state directory must stay as it is. */
 async function chooseWorkspace(api: ApiClient): Promise<Workspace> {
   const info = await callRoute(api, "GET /info", "restore the cluster");
   const stateDir = String(info["DockerRootDir"] ?? "");

@@ -1,6 +1,5 @@
 /** `skein swarm …`, with Docker's commands and flags. A node joins with one pasted line. */
 
-import { OLD_MANAGER } from "@skein/common/model/features";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -32,12 +31,7 @@ import {
   type FromBackupFlags,
   printRestoredMigrations,
 } from "./from-backup.ts";
-import {
-  addIngressOptions,
-  type IngressFlags,
-  requireIngressSettings,
-  toIngressLabels,
-} from "./ingress.ts";
+import { addIngressOptions, type IngressFlags, toIngressLabels } from "./ingress.ts";
 import { fetchJoinToken, printJoinLine } from "./join-line.ts";
 import {
   type MembershipFlags,
@@ -224,7 +218,6 @@ async function init(flags: JoinFlags): Promise<void> {
       what,
     );
   });
-  if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   if (flags.json === true) return printJson({ nodeId, backup: report });
   if (report) printText(`${describeRestore(report, flags.rehearsal === true).join("\n")}\n`);
   if (report) await printRestoredMigrations(api, report);
@@ -295,15 +288,12 @@ async function update(flags: UpdateFlags): Promise<void> {
     taskHistoryLimit === undefined ? {} : { TaskHistoryRetentionLimit: taskHistoryLimit };
   const { autolock } = flags;
   const encryption = autolock === undefined ? {} : { AutoLockManagers: autolock === "true" };
-  const ingress = toIngressLabels(flags);
-  const isIngress = Object.keys(ingress).length > 0;
-  if (isIngress) await requireIngressSettings(api, what);
   await writeSpec(api, {
     what,
     labels: {
       ...toLabels(flags),
       ...toAcmeLabels(flags),
-      ...ingress,
+      ...toIngressLabels(flags),
       ...(flags.endRehearsal === true && { "skein.rehearsal": "false" }),
     },
     ca,
@@ -312,7 +302,6 @@ async function update(flags: UpdateFlags): Promise<void> {
     dispatcher: toDispatcherConfig(flags),
     publishAddresses: flags.publishAddr,
   });
-  if (flags.publishAddr !== undefined) await checkPublishAddressesStored(api);
   print("Swarm updated.");
   if (autolock === "true") await printUnlockKey(api);
 }
@@ -365,14 +354,6 @@ async function writeSpec(api: ApiClient, change: SpecChange): Promise<void> {
   const version = String(swarm.Version.Index);
   const path = "/swarm/update";
   await callApi(api, { method: "POST", path, query: { version, ...query }, body }, what);
-}
-
-/** A manager of an earlier release ignores the field. */
-async function checkPublishAddressesStored(api: ApiClient): Promise<void> {
-  const what = "set --publish-addr";
-  const swarm = await callRoute(api, "GET /swarm", what);
-  if (swarm.Spec.PublishAddresses !== undefined) return;
-  throw new CommandError(`Cannot ${what}: ${OLD_MANAGER}`);
 }
 
 function toLabels({ name }: SettingFlags): Readonly<Record<string, string>> {

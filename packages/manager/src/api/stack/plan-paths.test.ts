@@ -4,6 +4,7 @@ import { PATH_RECORD_KEY } from "@skein/compose/path-record";
 import type { YamlMap } from "@skein/compose/tree";
 import { expect } from "chai";
 import * as fc from "fast-check";
+import { planClaim } from "../../leader/volumes/claim-volumes.ts";
 import { VolumeCluster } from "../../leader/volumes/cluster.testing.ts";
 import { planStackDeployment } from "./deploy.ts";
 import { requireFilledVolumes, type VolumeFill } from "./plan-paths.ts";
@@ -34,8 +35,13 @@ class PathCluster extends VolumeCluster {
   }
 
   fill({ volume, node }: VolumeFill): void {
-    const { labels } = this.node(node).spec;
-    this.setNode(node, { labels: { ...labels, [`skein.volume.${volume}`]: RESTORED_VOLUME_SLOT } });
+    this.apply(
+      planClaim(this.view, 0, {
+        node: this.node(node),
+        name: volume,
+        slots: [RESTORED_VOLUME_SLOT],
+      }),
+    );
   }
 
   /** Uploads one copy at a time, as if each attempt were interrupted after it. */

@@ -7,21 +7,16 @@ import type { VolumeCopy } from "@skein/common/model/volume";
 import { getSlotServices } from "../../leader/volumes/select-copies.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listDataUsers } from "../../store/volumes/binds.ts";
-import {
-  getCopyNodeName,
-  hasVolumeTable,
-  isCopyWanted,
-  listAllCopies,
-  listCopies,
-} from "../../store/volumes/copies.ts";
+import { getCopyNodeName, isCopyWanted, listCopies } from "../../store/volumes/copies.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
 
 /** Lists the copies of one volume, or of all. A bind source is listed only if it is asked for. */
 export function buildVolumeList(view: ClusterView, only?: string): VolumeList {
-  const listAll = () => listAllCopies(view).flatMap(({ name }) => (isBindName(name) ? [] : name));
+  const listAll = () => view.volumes.list().flatMap(({ name }) => (isBindName(name) ? [] : name));
   const names = only === undefined ? listAll() : [only];
-  const services = hasVolumeTable(view) ? view.services.list() : [];
-  const pinned = services.filter(({ removed, spec }) => !removed && followsCopies(spec));
+  const pinned = view.services
+    .list()
+    .filter(({ removed, spec }) => !removed && followsCopies(spec));
   return {
     copies: [...new Set(names)].sort().flatMap((name) => describeCopies(view, name)),
     pinnedServices: listNames(pinned.map(({ spec }) => spec)),
@@ -43,7 +38,7 @@ function describeCopies(view: ClusterView, name: string): readonly ListedCopy[] 
     slots: copy.slots,
     services: listNames(specs),
     neededBy: listNames(specs.filter((spec) => needsCopy(spec, copy, isOnly(copy)))),
-    ...(hasVolumeTable(view) && { version: copy.version }),
+    version: copy.version,
   }));
 }
 

@@ -5,7 +5,6 @@
 
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import { nodeId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { isLocalNode } from "@skein/common/model/node";
 import type { Command } from "../../store/command.ts";
 import { listWrittenSpecs } from "../../store/command-version.ts";
@@ -17,8 +16,7 @@ import { isCopyWanted, listCopies } from "../../store/volumes/copies.ts";
 /** The command's bind sources that no task has been placed on. */
 export function listUnplacedBinds(view: ClusterView, command: Command): readonly string[] {
   const names = new Set(listWrittenSpecs(command).flatMap((spec) => listServiceBinds(spec)));
-  if (names.size === 0 || !hasFeature(view.cluster, "binds") || view.nodes.list().some(isLocalNode))
-    return [];
+  if (names.size === 0 || view.nodes.list().some(isLocalNode)) return [];
   const unplaced = [...names].filter((name) => !listCopies(view, name).some(isCopyWanted));
   return unplaced.slice(0, PATH_CHECK_PATHS_MAX);
 }

@@ -1,4 +1,3 @@
-import { FEATURES } from "@skein/common/model/features";
 import { readLabel } from "@skein/common/model/labels/read";
 import type { ServiceSpec } from "@skein/common/model/service";
 import {
@@ -23,7 +22,7 @@ const DEVICE = {
 };
 
 describe("the snapshot labels", () => {
-  const cluster = new VolumeCluster(FEATURES.volumeSets);
+  const cluster = new VolumeCluster();
   const create = (Labels: object, Mounts: object[] = [DATA]) => {
     const ContainerSpec = { Image: "host", Command: ["true"], Mounts };
     const names = createNameResolvers(cluster.view);
@@ -71,12 +70,10 @@ describe("the snapshot labels", () => {
     );
   });
 
-  it("warns of what is not captured, and of a cluster that is not upgraded", () => {
+  it("warns of what is not captured", () => {
     expect(listSnapshotWarnings(cluster.view, accept(SCHEDULE))).to.deep.equal([]);
     const [partial] = listSnapshotWarnings(cluster.view, accept(SCHEDULE, [DATA, BIND, DEVICE]));
     expect(partial).to.contain("leave out the bind mount /srv and the volume dev");
-    const { view } = new VolumeCluster(FEATURES.volumeSets - 1);
-    expect(listSnapshotWarnings(view, accept(SCHEDULE))[0]).to.contain("Run: skein upgrade");
   });
 
   it("are no part of the task's spec, so a change restarts nothing", () => {

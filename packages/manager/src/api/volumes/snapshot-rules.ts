@@ -1,6 +1,5 @@
 /** Validates a service's snapshot labels, and says what its snapshots will not cover. */
 
-import { hasFeature } from "@skein/common/model/features";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { listUncapturedMounts } from "../../backups/mount-list.ts";
@@ -34,7 +33,7 @@ export function listSnapshotWarnings(view: ClusterView, spec: ServiceSpec): read
   const before = view.serviceByName(spec.name)?.spec;
   const known = before && findRequestingLabel(before) === label ? listUncaptured(before) : [];
   const uncaptured = listUncaptured(spec).filter((mount) => !known.includes(mount));
-  const obstacle = explainIneffectiveLabels(view, spec);
+  const obstacle = explainIneffectiveLabels(spec);
   const verb = label === "skein.placement.drain" ? "moves" : "snapshots";
   const warnings = [
     obstacle && `label ${label} has no effect yet, because ${obstacle.cause}. Run: ${obstacle.run}`,
@@ -45,12 +44,8 @@ export function listSnapshotWarnings(view: ClusterView, spec: ServiceSpec): read
 }
 
 export function explainIneffectiveLabels(
-  view: ClusterView,
   spec: ServiceSpec,
 ): { readonly cause: string; readonly run: string } | undefined {
-  if (!hasFeature(view.cluster, "volumeSets")) {
-    return { cause: "a manager runs an earlier release", run: "skein upgrade" };
-  }
   if (isPinnedToVolumes(spec)) return undefined;
   const run = `skein service update --label-add skein.placement.volumes=stay ${spec.name}`;
   return { cause: "its tasks do not stay with their volumes", run };

@@ -4,7 +4,7 @@ import type { Task } from "@skein/common/model/task";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { ClusterView } from "../../store/view.ts";
-import { hasVolumeTable, listOwnCopies } from "../../store/volumes/copies.ts";
+import { listOwnCopies } from "../../store/volumes/copies.ts";
 import { listTaskVolumes } from "../../store/volumes/mounts.ts";
 import { isTaskPinned, needsExclusiveVolumes } from "../../store/volumes/policy.ts";
 import { getUpdateConfig } from "../orchestrator/update-config.ts";
@@ -13,7 +13,7 @@ type VolumeRules = Pick<Assignment, "requiredVolumes" | "exclusiveVolumes">;
 
 export function buildVolumeRules(view: ClusterView, task: Task, nodeId: NodeId): VolumeRules {
   const service = task.spec.process.mounts && view.services.get(task.serviceId);
-  if (service === undefined || !hasVolumeTable(view)) return {};
+  if (service === undefined) return {};
   // A move or a restore may have overtaken the placement. The node then lacks the slot's copy.
   const own = listOwnCopies(view, task);
   const findCopy = (name: string): VolumeCopy | undefined => {

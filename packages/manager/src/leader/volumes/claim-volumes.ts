@@ -1,57 +1,66 @@
 /**
- * Ties a running replica to its volumes if it is tied to none: the cluster has no table of volumes
- * yet, or a tool has replaced all labels of its node.
+ * Ties a running replica to its volumes if it is tied to no copy. That happens when the user
+ * forgets the copy that it runs on, or the one that it has failed over from.
  */
 import type { Node } from "@skein/common/model/node";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import {
-  parseVolumeClaims,
-  RESTORED_VOLUME_SLOT,
-  type VolumeClaim,
-  withVolumeClaims,
-} from "@skein/common/model/volume-claims";
-import type { Command } from "../../store/command.ts";
+import { volumeCopyKey } from "@skein/common/model/volume";
+import type { CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
-import { VOLUME_CLAIMS_MAX } from "../../store/limits.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { hasVolumeTable, listOwnCopies } from "../../store/volumes/copies.ts";
+import { createCopy, listOwnCopies } from "../../store/volumes/copies.ts";
 import { listTaskVolumes } from "../../store/volumes/mounts.ts";
 import { isStatefulService } from "../../store/volumes/policy.ts";
-import { hasTaskStarted } from "../../store/volumes/writes.ts";
+import { addSlots, hasTaskStarted } from "../../store/volumes/writes.ts";
 import { listActiveServices, listSlotStates } from "../orchestrator/slot-state.ts";
 
-export function claimVolumes({ view }: ControllerContext): ControllerDecision {
-  const added = new Map<Node, VolumeClaim[]>();
+/** Copies claimed in one run. Their commands cause the next run. */
+const RUN_CLAIMS_MAX = 100;
+
+interface CopyClaim {
+  readonly node: Node;
+  readonly name: string;
+  readonly slots: readonly string[];
+}
+
+export function claimVolumes({ view, wall }: ControllerContext): ControllerDecision {
+  const claims = new Map<string, CopyClaim>();
   for (const service of listActiveServices(view)) {
     if (!isStatefulService(service.spec)) continue;
     for (const { task } of listSlotStates(view, service)) {
       if (task?.nodeId === undefined || !hasTaskStarted(task)) continue;
       // The user may have removed the volume of a task that has ended.
-      if (hasVolumeTable(view) && isTerminal(task.status.state)) continue;
+      if (isTerminal(task.status.state)) continue;
       const node = view.nodes.get(task.nodeId);
       // Claim nothing on a node that is down: the user may have released its volumes on purpose.
       if (node?.status.state !== "ready") continue;
-      const claims = unclaimed(view, task);
-      if (claims.length > 0) added.set(node, [...(added.get(node) ?? []), ...claims]);
+      for (const name of listUnclaimedVolumes(view, task)) {
+        const key = volumeCopyKey(name, node.id);
+        claims.set(key, { node, name, slots: [...(claims.get(key)?.slots ?? []), taskName(task)] });
+      }
     }
   }
-  return { commands: [...added].flatMap(([node, claims]) => addClaims(node, claims)) };
+  const due = [...claims.values()].slice(0, RUN_CLAIMS_MAX);
+  return { commands: due.map((claim) => planClaim(view, wall, claim)) };
 }
 
-function unclaimed(view: ClusterView, task: Task): readonly VolumeClaim[] {
+function listUnclaimedVolumes(view: ClusterView, task: Task): readonly string[] {
   const own = listOwnCopies(view, task);
-  return listTaskVolumes(task)
-    .filter((volume) => !own.some(({ name }) => name === volume))
-    .map((volume) => ({ volume, slot: taskName(task) }));
+  return listTaskVolumes(task).filter((volume) => !own.some(({ name }) => name === volume));
 }
 
-function addClaims({ id, version, spec }: Node, added: readonly VolumeClaim[]): readonly Command[] {
-  const claims = parseVolumeClaims(spec.labels).filter(
-    ({ volume, slot }) =>
-      slot !== RESTORED_VOLUME_SLOT || !added.some((claim) => claim.volume === volume),
-  );
-  if (claims.length >= VOLUME_CLAIMS_MAX) return [];
-  const labels = withVolumeClaims(spec.labels, [...claims, ...added].slice(0, VOLUME_CLAIMS_MAX));
-  return [{ kind: "update-node", nodeId: id, version, spec: { ...spec, labels } }];
+/** The copy has the data of these slots too. The store refuses that if its row has changed. */
+export function planClaim(
+  view: ClusterView,
+  wall: number,
+  { node, name, slots }: CopyClaim,
+): CommandOf<"write-volume-sets"> {
+  const copy = view.volumes.get(volumeCopyKey(name, node.id)) ?? createCopy(name, node, wall);
+  const row = addSlots({ ...copy, hasData: true }, slots);
+  return {
+    kind: "write-volume-sets",
+    sets: [],
+    copies: [{ id: row.id, version: row.version, row }],
+  };
 }

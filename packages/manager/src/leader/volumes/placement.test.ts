@@ -113,7 +113,7 @@ describe("a service with a local volume", () => {
   it("starts elsewhere at once when the claim is given up", () => {
     const cluster = running();
     cluster.down("w1");
-    cluster.setNode("w1", { labels: {} });
+    cluster.apply({ kind: "retire-volume", name: "data", nodeId: cluster.node("w1").id });
     cluster.converge();
     expect(cluster.task("db", 1).nodeId).to.equal("w2");
   });

@@ -7,7 +7,6 @@
  */
 import type { NodeId } from "@skein/common/ids";
 import { isBindName } from "@skein/common/model/bind-label";
-import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -77,11 +76,11 @@ export function keepsReplicasTogether(view: ClusterView, spec: ServiceSpec | und
 export function mayShareCopies(view: ClusterView, spec: ServiceSpec): boolean {
   const { name, mode, task, ports, labels } = spec;
   const service = view.serviceByName(name);
-  const isNew = service ? service.programDefaults : hasFeature(view.cluster, "realPrograms");
+  const isNew = service === undefined || service.programDefaults === true;
   const spreads = task.spread.length > 0 || labels["skein.placement.strategy"] === "spread";
   const needsOwnNode =
     task.maxReplicasPerNode || task.hostNetwork || ports.some((port) => port.mode === "host");
-  return isNew === true && mode.kind === "replicated" && !spreads && !needsOwnNode;
+  return isNew && mode.kind === "replicated" && !spreads && !needsOwnNode;
 }
 
 /** True if several replicas mount this very name, and so cannot all follow one copy. */

@@ -11,7 +11,6 @@ import type { ReadCallback } from "../../replication/reads.ts";
 import type { Command } from "../../store/command.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { planVolumeReport } from "../../store/volumes/commands.ts";
-import { hasVolumeTable } from "../../store/volumes/copies.ts";
 import { listVolumeServices, mayMountVolume } from "../../store/volumes/mounts.ts";
 import { planRelease } from "./sets/removal.ts";
 
@@ -51,7 +50,7 @@ export class VolumeServer {
   #store(nodeId: NodeId, { session, report }: Report, done: (ok: boolean) => void): void {
     const { view } = this.#deps;
     const node = view.nodes.get(nodeId);
-    if (node === undefined || !hasVolumeTable(view) || this.#busy.has(nodeId)) return done(false);
+    if (node === undefined || this.#busy.has(nodeId)) return done(false);
     // Every node reports after an election, and nearly all have nothing new. A removal is always
     // written, because the node forgets it afterwards.
     const isKnown = planVolumeReport(view, node, report, 0).size === 0;

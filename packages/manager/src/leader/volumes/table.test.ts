@@ -2,6 +2,7 @@ import { nodeId } from "@skein/common/ids";
 import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import { findVolumeProblem, findVolumeRisks } from "../../api/volumes/problems.ts";
+import { COMMAND_VERSION } from "../../store/command-version.ts";
 import { listAssignments } from "../dispatcher/assignments.ts";
 import { JOB, on, VolumeCluster } from "./cluster.testing.ts";
 
@@ -152,28 +153,65 @@ describe("the table of volumes", () => {
       expect(move()).to.have.nested.property("error.code", "volume-in-use");
     });
 
-    it("follows labels that a user writes", () => {
+    it("keeps the copy when an update replaces the node's labels", () => {
       restart("db");
       cluster.setNode("w3", { labels: { "skein.volume.data": "db.1" } });
-      expect(cluster.where("db")).to.contain("must be on the same node");
-      cluster.setNode("w2", { labels: {} });
-      expect(cluster.where("db")).to.equal("w3");
-      expect(cluster.view.volumes.get("data/w2")).to.include({ isRetired: true });
+      cluster.setNode("w2", { labels: { zone: "a" } });
+      expect(cluster.where("db")).to.equal("w2");
+      expect(cluster.node("w2").spec.labels).to.deep.equal({
+        zone: "a",
+        "skein.volume.data": "db.1",
+      });
+      expect(cluster.node("w3").spec.labels).to.deep.equal({});
     });
   });
 
+  it("follows labels that a user writes while a manager runs 0.16.0", () => {
+    cluster = new VolumeCluster(FEATURES.shownVolumeLabels - 1);
+    cluster.runOn("w2", "db", "data");
+    restart("db");
+    cluster.setNode("w3", { labels: { "skein.volume.data": "db.1" } });
+    expect(cluster.where("db")).to.contain("must be on the same node");
+    cluster.setNode("w2", { labels: {} });
+    expect(cluster.where("db")).to.equal("w3");
+    expect(cluster.view.volumes.get("data/w2")).to.include({ isRetired: true });
+  });
+
+  for (const version of [FEATURES.shownVolumeLabels - 1, FEATURES.shownVolumeLabels]) {
+    it(`ties a running replica to a forgotten copy again in command version ${version}`, () => {
+      cluster = new VolumeCluster(version);
+      cluster.runOn("w2", "db", "data");
+      cluster.apply(RETIRE);
+      cluster.converge();
+      expect(cluster.view.volumes.get("data/w2")).not.to.have.property("isRetired");
+      expect(cluster.node("w2").spec.labels).to.deep.equal({ "skein.volume.data": "db.1" });
+    });
+  }
+
   it("is filled from labels and jobs at the upgrade, moves no task and reports a split", () => {
     cluster = new VolumeCluster(FEATURES.volumes - 1);
-    cluster.runOn("w1", "web", "files");
-    cluster.runOn("w2", "worker", "files");
-    cluster.runOn("w3", "dump", "dumps", JOB);
-    const tasks = cluster.view.tasks.list();
+    // The tasks start only after the upgrade.
+    const start = (node: string, name: string, volume: string, shape = {}): void => {
+      cluster.add(name, volume, { ...shape, ...on(node) });
+      cluster.settle();
+    };
+    start("w1", "web", "files");
+    start("w2", "worker", "files");
+    start("w3", "dump", "dumps", JOB);
+    cluster.setNode("w1", { labels: { "skein.volume.old": "gone.1" } });
+    const tasks = cluster.view.tasks.list().map(({ id }) => id);
     expect(cluster.view.volumes.size).to.equal(0);
-    cluster.apply({ kind: "raise-version", version: FEATURES.volumes });
+    cluster.apply({ kind: "raise-version", version: COMMAND_VERSION });
     cluster.converge();
-    expect(cluster.view.tasks.list()).to.deep.equal(tasks);
+    expect(cluster.view.tasks.list().map(({ id }) => id)).to.deep.equal(tasks);
     const rows = cluster.view.volumes.list().map(({ id, slots }) => `${id} ${slots.join()}`);
-    expect(rows).to.deep.equal(["dumps/w3 dump.0", "files/w1 web.1", "files/w2 worker.1"]);
+    expect(rows).to.deep.equal([
+      "dumps/w3 dump.0",
+      "files/w1 web.1",
+      "files/w2 worker.1",
+      "old/w1 gone.1",
+    ]);
+    for (const name of ["web", "worker"]) cluster.change(name, { task: { constraints: [] } });
     const risks = findVolumeRisks(cluster.view, cluster.view.services.list());
     expect(risks.map(({ problem }) => problem)).to.deep.equal([
       "it is split, with separate files on w1 (web.1) and w2 (worker.1)",

@@ -1,6 +1,7 @@
 /** Commands that admit, change and remove nodes, and register their manager processes. */
 import { compareIds, type NodeId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
+import { hasFeature } from "@skein/common/model/features";
 import type {
   Availability,
   Node,
@@ -24,7 +25,7 @@ import {
 } from "../errors.ts";
 import { transitionTask } from "../task-writes.ts";
 import type { ClusterView } from "../view.ts";
-import { recordLabelChange, recordNodeRemoval } from "../volumes/writes.ts";
+import { keepVolumeLabels, recordLabelChange, recordNodeRemoval } from "../volumes/writes.ts";
 
 /** How long a removed node is remembered after its certificate expires, for clock skew. */
 const REMOVED_NODE_MARGIN_MS = 7 * 24 * 60 * 60 * 1000;
@@ -127,8 +128,10 @@ export const applyUpdateNode: CommandHandler<"update-node"> = (draft, command) =
   if (!isSpecVersionCurrent(command.version, { version, specIndex })) return versionConflict();
   if (command.spec.role === "worker" && isLastManager(draft.view, node.id))
     return lastManagerError();
-  draft.nodes.put({ ...node, spec: command.spec, specIndex: draft.ctx.index });
-  recordLabelChange(draft, node, command.spec);
+  const keepsLabels = hasFeature(draft.view.cluster, "shownVolumeLabels");
+  const spec = keepsLabels ? keepVolumeLabels(node, command.spec) : command.spec;
+  draft.nodes.put({ ...node, spec, specIndex: draft.ctx.index });
+  if (!keepsLabels) recordLabelChange(draft, node, spec);
   return draft.accept(node.id);
 };
 

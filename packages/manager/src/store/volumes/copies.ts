@@ -1,6 +1,6 @@
 /**
- * Reads the copies of volumes. Until every manager supports the table, they are derived from the
- * nodes' labels, so no reader has to know the difference.
+ * Reads the copies of volumes. For the entries of an old log, from before the table, they are
+ * derived from the nodes' labels.
  */
 import { isBindName } from "@skein/common/model/bind-label";
 import { hasFeature } from "@skein/common/model/features";
@@ -19,13 +19,11 @@ export function hasVolumeTable({ cluster }: ClusterView): boolean {
   return hasFeature(cluster, "volumes");
 }
 
-export function listAllCopies(view: ClusterView): readonly VolumeCopy[] {
-  return hasVolumeTable(view) ? view.volumes.list() : [...readLabels(view).values()].flat();
-}
-
 /** Sorted by node id. */
 export function listCopies(view: ClusterView, name: string): readonly VolumeCopy[] {
-  return hasVolumeTable(view) ? view.copiesOfVolume(name) : (readLabels(view).get(name) ?? []);
+  return hasVolumeTable(view)
+    ? view.copiesOfVolume(name)
+    : (readLabelledCopies(view).get(name) ?? []);
 }
 
 /** True if a task should rather wait for this copy than start on an empty directory. */
@@ -102,7 +100,7 @@ export function createCopy(name: string, node: Node, createdAt: number): VolumeC
 
 const labelled = new WeakMap<readonly Node[], Map<string, VolumeCopy[]>>();
 
-function readLabels(view: ClusterView): ReadonlyMap<string, readonly VolumeCopy[]> {
+export function readLabelledCopies(view: ClusterView): ReadonlyMap<string, readonly VolumeCopy[]> {
   const nodes = view.nodes.list();
   const known = labelled.get(nodes);
   if (known !== undefined) return known;

@@ -5,8 +5,8 @@
  * Invariants:
  *   V1. The entry that assigns a task also records its copies, so a row precedes any data.
  *   V2. Only the user makes the cluster forget a copy that has data.
- *   V3. A node's labels `skein.volume.*` show the slots of its copies, and changing them changes
- *       the table. Bind sources have no labels.
+ *   V3. A node's labels `skein.volume.*` show the slots of its copies. Bind sources have no labels.
+ *       Below command version 18, changing the labels changes the table.
  */
 import type { NodeId } from "@skein/common/ids";
 import { isBindName } from "@skein/common/model/bind-label";
@@ -18,6 +18,7 @@ import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import {
   groupVolumeClaims,
+  parseVolumeClaims,
   RESTORED_VOLUME_SLOT,
   withVolumeClaims,
 } from "@skein/common/model/volume-claims";
@@ -32,8 +33,8 @@ import {
   hasVolumeTable,
   isCopyInUse,
   isCopyWanted,
-  listAllCopies,
   listOwnCopies,
+  readLabelledCopies,
 } from "./copies.ts";
 import { listTaskVolumes } from "./mounts.ts";
 import { isTaskPinned } from "./policy.ts";
@@ -160,6 +161,11 @@ export function listSameCopies({ view }: StoreDraft, copy: VolumeCopy): readonly
     .filter(({ id, identity }) => id !== copy.id && identity === copy.identity);
 }
 
+/** V2 and V3. Returns `spec` with the volume labels that the node has now. */
+export function keepVolumeLabels(node: Node, spec: Node["spec"]): Node["spec"] {
+  return { ...spec, labels: withVolumeClaims(spec.labels, parseVolumeClaims(node.spec.labels)) };
+}
+
 /** V3, from the labels to the table. `node` has the earlier labels. */
 export function recordLabelChange(draft: StoreDraft, node: Node, { labels }: Node["spec"]): void {
   if (!hasVolumeTable(draft.view)) return;
@@ -200,7 +206,7 @@ export function writeVolumeLabels(draft: StoreDraft): void {
 export function migrateVolumeLabels(draft: StoreDraft): void {
   const { view } = draft;
   const claimed = new Set<string>();
-  for (const copy of listAllCopies(view)) {
+  for (const copy of [...readLabelledCopies(view).values()].flat()) {
     draft.volumes.put(copy);
     for (const slot of copy.slots) claimed.add(`${copy.name}/${slot}`);
   }

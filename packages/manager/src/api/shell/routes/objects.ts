@@ -26,6 +26,8 @@ import {
 import { resolveConfig, resolveNode, resolveTask } from "../../resolve.ts";
 import { buildNodeMessages } from "../../status/node-message.ts";
 import { listTasks, TASK_FILTERS } from "../../tasks.ts";
+import { checkVolumeLabels } from "../../volumes/node-labels.ts";
+import { claimRestoredCopy } from "../../volumes/shell/claim.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { getParameter, jsonBody, readFilters } from "../request.ts";
@@ -50,6 +52,12 @@ const nodeUpdate = idempotentWrite(
     const version = orThrow(parseObjectVersion("node", getParameter(request, "version")));
     const node = orThrow(resolveNode(backend.view, request.subject));
     const command = orThrow(buildNodeUpdate(node, body, version, getManagers(backend)));
+    const userAgent = request.headers["user-agent"];
+    const { restored, warnings } = orThrow(
+      checkVolumeLabels(backend.view, node, command, userAgent),
+    );
+    if (restored !== undefined) return claimRestoredCopy(backend, request, node, restored);
+
     const isPromotion = command.spec.role === "manager" && !isCurrentManager(node);
     const unchecked = isPromotion ? orThrow(await checkPromotion(backend, node)) : [];
     const operation = `update of node ${nodeName(node)}`;
@@ -57,7 +65,7 @@ const nodeUpdate = idempotentWrite(
     if (!written.ok) return written.error;
     const Warnings = listLabelFaults(command.spec.labels, "node")
       .map(formatLabelFault)
-      .concat(unchecked);
+      .concat(unchecked, warnings);
     return Warnings.length === 0 ? empty() : json({ Warnings });
   },
 );

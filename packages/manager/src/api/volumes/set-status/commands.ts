@@ -1,11 +1,10 @@
 /** The volume commands that advice may offer. Each is undefined if the planner refuses it. */
-import { hasFeature } from "@skein/common/model/features";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
 import * as plans from "../../../leader/volumes/sets/requests.ts";
-import { runsVolumeJobs, type SetContext } from "../../../leader/volumes/sets/rows.ts";
+import type { SetContext } from "../../../leader/volumes/sets/rows.ts";
 import { explainUnpromotable } from "../../../leader/volumes/sets/standbys.ts";
 import { explainImmovable, explainOccupied } from "../../../leader/volumes/sets/targets.ts";
 import type { ClusterView } from "../../../store/view.ts";
@@ -93,12 +92,10 @@ export function offerDiscard(view: ClusterView, set: VolumeSet, id: string): str
   return ok ? `skein volume discard ${set.volumes[0]} --copy ${id.slice(0, 12)}` : undefined;
 }
 
-/** True if some node can take the copy. On old nodes, the command line moves it without a plan. */
+/** True if some node can take the copy. */
 export function canMoveCopy(
   view: ClusterView,
   { name, nodeId }: Pick<VolumeCopy, "name" | "nodeId">,
 ): boolean {
-  const node = view.nodes.get(nodeId);
-  if (!hasFeature(view.cluster, "volumeSets") || (node && !runsVolumeJobs(node))) return true;
   return plans.planMove(toDryRun(view), { name, nodeId }).ok;
 }

@@ -60,7 +60,7 @@ export function findSetProblems(
     return issues.flatMap((issue) => toProblems(issue, "volume", set.volumes[0] ?? set.id));
   });
   const ofLabels = services.flatMap((service) =>
-    toProblems(findLabelIssue(view, service), "service", service.spec.name),
+    toProblems(findLabelIssue(service), "service", service.spec.name),
   );
   return [...ofSets, ...ofLabels];
 }
@@ -78,12 +78,12 @@ function formatOffers(...offers: (readonly [lead: string, command: string | unde
 }
 
 /** An earlier release stored the label without checking it. */
-function findLabelIssue(view: ClusterView, { spec }: Service): Issue {
+function findLabelIssue({ spec }: Service): Issue {
   const text = spec.labels["skein.snapshot.schedule"];
   if (text === undefined) return undefined;
   const parsed = parseSnapshotSchedule(text);
   const found = parsed.ok
-    ? explainIneffectiveLabels(view, spec)
+    ? explainIneffectiveLabels(spec)
     : {
         cause: `the label skein.snapshot.schedule is invalid: ${parsed.error}`,
         run: adviseSchedule(spec, "*/5 * * * *"),

@@ -1,6 +1,5 @@
 /** `POST /skein/v1/paths/check`: which of some paths each node has. */
 import { readPathCheck } from "@skein/common/api/path-check";
-import { hasFeature } from "@skein/common/model/features";
 import { orThrow, typedJson } from "@skein/common/system/http/reply";
 import { jsonBody } from "../../shell/request.ts";
 import { skeinHandler } from "../../shell/routes/skein.ts";
@@ -9,6 +8,6 @@ import { askForPaths } from "./ask-paths.ts";
 export const pathCheckHandler = skeinHandler("check the paths", [], async (backend, request) =>
   typedJson<"POST /skein/v1/paths/check">({
     Nodes: await askForPaths(backend, orThrow(readPathCheck(orThrow(jsonBody(request))))),
-    AcceptsMounts: hasFeature(backend.view.cluster, "binds"),
+    AcceptsMounts: true,
   }),
 );

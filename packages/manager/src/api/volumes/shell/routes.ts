@@ -1,15 +1,15 @@
 /** /skein/v1/volumes: the table of volumes. The files are served by their nodes. */
-import { OLD_MANAGER } from "@skein/common/model/features";
 import { ApiException, empty, orThrow, typedJson } from "@skein/common/system/http/reply";
 import type { Command } from "../../../store/command.ts";
 import type { ClusterView } from "../../../store/view.ts";
-import { hasVolumeTable, listCopies } from "../../../store/volumes/copies.ts";
+import { listCopies } from "../../../store/volumes/copies.ts";
 import { resolveNode } from "../../resolve.ts";
 import { proposeWrite, replayOnRetry } from "../../shell/handler.ts";
 import { type ApiRequest, getParameter } from "../../shell/request.ts";
 import { skeinHandler } from "../../shell/routes/skein.ts";
 import { buildVolumeList } from "../listing.ts";
 import { buildMigrationReport } from "../migrations/report.ts";
+import { claimHandler } from "./claim.ts";
 import { pathCheckHandler } from "./path-check.ts";
 import { VOLUME_SET_HANDLERS } from "./set-routes.ts";
 
@@ -63,9 +63,6 @@ function readRetirement(view: ClusterView, request: ApiRequest): Command {
   if (version !== undefined && !/^\d{1,15}$/.test(version)) {
     throw invalid("version must be a whole number");
   }
-  if (!hasVolumeTable(view)) {
-    throw new ApiException(503, "newer-version", `${cannot}: ${OLD_MANAGER}`);
-  }
   const copy = listCopies(view, name).find(({ nodeId }) => nodeId === node);
   if (copy === undefined) {
     throw new ApiException(404, "volume-not-found", `volume ${name} not found on node ${node}`);
@@ -83,6 +80,7 @@ function readRetirement(view: ClusterView, request: ApiRequest): Command {
 
 export const VOLUME_HANDLERS = {
   "volume-copy-list": listHandler,
+  "volume-copy-claim": claimHandler,
   "volume-copy-retire": retireHandler,
   "migration-list": migrationsHandler,
   "path-check": pathCheckHandler,

@@ -2,7 +2,6 @@
 import { createHash } from "node:crypto";
 import type { ListedSet } from "@skein/common/api/volume-set-responses";
 import { type NodeId, nodeId, requestId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { getSetRepository, OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { RestoreSource, VolumeSet } from "@skein/common/model/volume-set";
@@ -87,7 +86,7 @@ export function describeSet(backend: ApiBackend, set: VolumeSet): ListedSet {
 const listHandler = skeinHandler("list volume sets", [], (backend) =>
   typedJson<"GET /skein/v1/volume-sets">({
     now: backend.wall(),
-    isSupported: hasFeature(backend.view.cluster, "volumeSets"),
+    isSupported: true,
     hasOffsiteBackups: readOffsitePlan(backend.view) !== undefined,
     sets: backend.view.volumeSets.list().map((set) => describeSet(backend, set)),
   }),

@@ -1,7 +1,6 @@
 /** Starts a set's captures and off-site backups when they are due, and records how they end. */
 
 import { type CronSchedule, nextCronTime } from "@skein/common/cron";
-import { hasFeature } from "@skein/common/model/features";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
 import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/offsite-plan.ts";
@@ -227,13 +226,12 @@ function stepAttempts(context: SetContext, set: VolumeSet, rule: Recurrence): Se
   // A node that is reconnecting, as after an election, is no reason to fail.
   if (rule.isDeferred || !rule.places.every((place) => isPlaceReady(view, place))) return { set };
 
-  const checksStandby = standbyId && hasFeature(view.cluster, "backupChecks");
   const running = patchRow(begun, {
     jobId: newId(),
     verifies: isVerificationDue(kind, attempts, wall) || undefined,
     checksOnly: due.kind === "check" || undefined,
     standbyId,
-    takenAt: checksStandby ? set.standby?.snapshot?.takenAt : undefined,
+    takenAt: standbyId ? set.standby?.snapshot?.takenAt : undefined,
   });
   return { set: { ...set, [kind]: running } };
 }

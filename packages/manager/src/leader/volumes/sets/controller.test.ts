@@ -2,12 +2,11 @@ import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { joinNode } from "../../../store/testing.ts";
 import { listAssignments } from "../../dispatcher/assignments.ts";
-import { JOB, mounting, VolumeCluster } from "../cluster.testing.ts";
+import { JOB, mounting } from "../cluster.testing.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.testing.ts";
 import { reconcileVolumeSets } from "./controller.ts";
 import { explainNoCoverage } from "./groups.ts";
-import { planBackup, planDiscard, planMove, planPromote, planSnapshot } from "./requests.ts";
-import { createSet, writeSets } from "./rows.ts";
+import { planBackup, planDiscard, planPromote, planSnapshot } from "./requests.ts";
 import { explainUnpromotable, STANDBY_DOWN_MS_MAX } from "./standbys.ts";
 
 const HOUR = 60 * MINUTE;
@@ -16,20 +15,6 @@ const listSets = ({ view }: SetCluster): readonly string[] =>
     .list()
     .map(({ volumes, slots, owner }) => `${volumes.join()} ${slots.join()} ${owner?.nodeId}`)
     .sort();
-
-describe("a cluster of command version 10", () => {
-  it("opens its state, and gets no set", () => {
-    const cluster = new VolumeCluster(10);
-    cluster.runOn("w1", "db", "data", SNAPSHOTS);
-    cluster.disk("w1", { found: [{ name: "data", identity: "a", hasData: true }] });
-    cluster.changeLeader();
-    expect([cluster.where("db"), cluster.view.volumeSets.size]).to.deep.equal(["w1", 0]);
-    expect(planMove(cluster.context, DATA))
-      .to.have.nested.property("error.message")
-      .that.contains("a manager runs an earlier release");
-    expect(cluster.try(writeSets(createSet(cluster.context))).ok).to.equal(false);
-  });
-});
 
 describe("the members of a set", () => {
   it("are none, and cost no timer, in a cluster that asks for none", () => {

@@ -4,7 +4,6 @@
  * unchanged.
  */
 import { taskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -69,7 +68,6 @@ interface Decided {
 
 export function reconcileVolumeSets(context: ControllerContext): ControllerDecision {
   const { view, now } = context;
-  if (!hasFeature(view.cluster, "volumeSets")) return { commands: [] };
   const plan = getOffsitePlan(view);
   if (view.volumeSets.size === 0 && plan === undefined && !hasAskingService(view))
     return { commands: [] };

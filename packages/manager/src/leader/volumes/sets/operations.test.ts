@@ -202,12 +202,12 @@ describe("a move", () => {
   it("is refused, with the cause, if the target cannot run the task", () => {
     const cluster = new SetCluster().start("w1", "db", "data", { task: { reservedNanoCpus: 3e9 } });
     cluster.create("big", { task: { reservedNanoCpus: 3e9, ...on("w2").task } });
-    cluster.join("old");
+    cluster.join("mac");
     cluster.converge();
     const refusal = (to: string) =>
       cluster.ask(planMove(cluster.context, DATA, { to: nodeId(to) }));
     expect(refusal("w2")).to.equal("node w2 cannot run db (has 1 CPUs free, needs 3)");
-    expect(refusal("old")).to.equal("node old needs Skein 0.9.0 or later");
+    expect(refusal("mac")).to.equal("node mac cannot copy volumes, because that needs Linux");
     expect(refusal("w1")).to.equal("volume data is already on w1");
     expect([refusal("w3"), refusal("w2")?.split(";")[0]]).to.deep.equal([
       undefined,

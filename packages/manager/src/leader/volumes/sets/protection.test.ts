@@ -1,5 +1,4 @@
 import { must } from "@skein/common/assert";
-import { nodeId } from "@skein/common/ids";
 import { expect } from "chai";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listSetRecoveries } from "../../../api/volumes/set-status/recovery.ts";
@@ -9,7 +8,6 @@ import { DATA, MINUTE, SetCluster, SNAPSHOTS, withStandby } from "./cluster.test
 import { reconcileVolumeSets } from "./controller.ts";
 import { isMovedByDrain } from "./holds.ts";
 import { planBackup, planCancel, planMove, planPromote, planRestore } from "./requests.ts";
-import { planJobResult } from "./results.ts";
 import { writeSets } from "./rows.ts";
 
 const HOUR = 60 * MINUTE;
@@ -193,28 +191,6 @@ describe("an older disk", () => {
     cluster.finish("capture", OLDER);
     expect(cluster.work().where("db")).to.equal("w1");
     expect(cluster.set().retired[0]).to.include({ id, isNewer: true });
-  });
-
-  it("stores nothing that an older manager would drop", () => {
-    const cluster = withStandby().pass(5 * MINUTE);
-    const value = { ...cluster.view.cluster, clusterVersion: 12 };
-    const view = new Proxy(cluster.view, {
-      get(target, key) {
-        const found = key === "cluster" ? value : Reflect.get(target, key);
-        return found?.bind?.(target) ?? found;
-      },
-    });
-    for (const result of [{ snapshot }, OLDER, FULL]) {
-      const command = planJobResult(
-        view,
-        nodeId("w1"),
-        { jobId: cluster.job("capture").id, result },
-        1,
-      );
-      expect(JSON.stringify(command))
-        .to.contain("captures")
-        .and.not.match(/sequences|isNewer|standbyFailures/);
-    }
   });
 });
 

@@ -6,7 +6,6 @@
  * up a lost copy.
  */
 import type { NodeId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { VolumeReport } from "@skein/common/model/volume";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
@@ -17,7 +16,7 @@ import { patchRow, retireStandbys, type SetCommand, writeSets } from "./rows.ts"
 
 /** Records who asks for the standby. By the time of a removal, the services are usually gone. */
 export function markAutomatic(view: ClusterView, set: VolumeSet): VolumeSet {
-  if (!hasFeature(view.cluster, "releasedStandbys") || !isSetScheduled(view, set)) return set;
+  if (!isSetScheduled(view, set)) return set;
   return patchRow(set, { isAutomatic: !isSetLabeled(view, set) || undefined });
 }
 

@@ -1,6 +1,5 @@
 /** Checks a user's request about a set against the view, and returns its command or a refusal. */
 import type { NodeId } from "@skein/common/ids";
-import { hasFeature, OLD_MANAGER } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type {
@@ -88,7 +87,6 @@ export function findVolumeSet(
   view: ClusterView,
   { name, nodeId }: SetSelector,
 ): Checked<VolumeSet> {
-  if (!hasFeature(view.cluster, "volumeSets")) return refuse(OLD_MANAGER);
   const all = view.volumeSets
     .list()
     .filter(({ volumes }) => volumes.includes(name))
@@ -222,8 +220,7 @@ function findOrBuildSet(
       all.filter((one) => one.nodeId !== to && one.hasData),
       all.filter((one) => one.nodeId !== to),
     ].find((copies) => copies.length > 0) ?? all;
-  if (copy === undefined || !hasFeature(view.cluster, "volumeSets"))
-    return findVolumeSet(view, selector);
+  if (copy === undefined) return findSetWithoutCopy(view, selector);
   if (more.length > 0)
     return refuseChoice(
       name,
@@ -238,6 +235,17 @@ function findOrBuildSet(
   return refuse(
     `volume ${name} is mounted with a volume that is being changed or is missing; try again later`,
   );
+}
+
+/** A running move may have retired the copy, and a set outlives a copy that is lost. */
+function findSetWithoutCopy(view: ClusterView, selector: SetSelector): Checked<VolumeSet> {
+  const found = findVolumeSet(view, selector);
+  if (found.ok || found.error.status !== 404) return found;
+
+  const { name, nodeId } = selector;
+  const retired = view.copiesOfVolume(name).find((one) => one.nodeId === (nodeId ?? one.nodeId));
+  if (retired === undefined) return refuse(`volume ${name} not found`, 404);
+  return refuse(`volume ${name} cannot move: ${explainNoCoverage(view, retired)}`);
 }
 
 function findTarget(
@@ -420,7 +428,7 @@ function markSilentOwner(
   { owner }: VolumeSet,
 ): Pick<VolumeOperation, "isOwnerSilent"> {
   const isSilent = owner !== undefined && !isPlaceReady(view, owner);
-  return isSilent && hasFeature(view.cluster, "lostWrites") ? { isOwnerSilent: true } : {};
+  return isSilent ? { isOwnerSilent: true } : {};
 }
 
 /** On another node, the target must not separate the tasks from volumes that are still good. */

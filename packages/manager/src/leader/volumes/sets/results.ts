@@ -1,6 +1,5 @@
 /** Records the result of a node's job in its set. The controller decides what follows from it. */
 import type { NodeId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { isJob } from "@skein/common/model/service-mode";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeJob, VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
@@ -43,11 +42,6 @@ export function planJobResult(
 
 /** Leaves out what the row must not store. */
 function filterResult(view: ClusterView, set: VolumeSet, result: VolumeJobResult): VolumeJobResult {
-  if (!hasFeature(view.cluster, "backupChecks")) {
-    const { error, loss, warning = loss } = result;
-    const snapshot = result.snapshot && patchRow(result.snapshot, { sequences: undefined });
-    return patchRow<VolumeJobResult>({}, { error, warning, snapshot });
-  }
   // A job's run or a stopping task ends, and the backup is then repeated.
   const isPassing = listSetTasks(view, set).some(
     (task) => task.iteration !== undefined || !isTaskWanted(task),

@@ -6,7 +6,6 @@
  *   S7. The switch deletes nothing. Every directory that it takes out of use is listed as retired.
  */
 import { compareIds } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { Node } from "@skein/common/model/node";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type {
@@ -164,7 +163,7 @@ export function planSwitch(
   const directories = [...untouched, ...toDirectories(rows)].sort((a, b) =>
     compareIds(a.name, b.name),
   );
-  const isLossy = operation.kind === "promote" && hasFeature(view.cluster, "lostWrites");
+  const isLossy = operation.kind === "promote";
   const markLoss = (copy: RetiredCopy): RetiredCopy =>
     isLossy && copy.nodeId === owner?.nodeId ? { ...copy, hasLostWrites: true } : copy;
   let set = takeTarget(before, operation.target?.id);
