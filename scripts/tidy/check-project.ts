@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { RELEASES } from "../reference/releases.ts";
 import { findFiles } from "../test/find-files.ts";
+import { checkConditions } from "./check-conditions.ts";
 import { checkFile, parseSource } from "./check-file.ts";
 import { checkCycles, checkFrozen, FROZEN_LIST, type ImportGraph } from "./check-graph.ts";
 import { checkLayers, checkMap, checkTestMap, MAP_PAGE, TEST_MAP_PAGE } from "./check-layout.ts";
@@ -25,11 +26,12 @@ export function checkProject(): ProjectReport {
   const pages = new Map(
     files.filter((path) => path.endsWith(".md")).map((path) => [path, read(path)]),
   );
+  const frozenFiles = new Set(read(FROZEN_LIST).split("\n"));
   const findings: Finding[] = [];
   const graph = new Map<string, readonly Import[]>();
   for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
     const source = parseSource(path, read(path));
-    findings.push(...checkFile(source));
+    findings.push(...checkFile(source), ...checkConditions(source, frozenFiles));
     graph.set(path, listImports(source));
   }
 
