@@ -83,7 +83,9 @@ describe("autolock", function () {
   });
 
   it("needs no unlock key for a store key that is made after autolock was turned off", async () => {
-    const { id } = (await machine.request("POST /skein/v1/store-key")).body as { id: string };
+    const rotated = await machine.request("POST /skein/v1/store-key");
+    expect(rotated.status, String(rotated.message)).to.equal(200);
+    const { id } = rotated.body as { id: string };
     await until(DEADLINE_MS, "only the new store key", () => {
       const names = readdirSync(join(machine.directory, "identity"));
       return names.filter((name) => name.startsWith("store")).join() === `store-${id}.key`;
