@@ -18,6 +18,8 @@ import { printFinding } from "./tidy/finding.ts";
 
 /** A widely imported file selects minutes of tests. After this CPU time, no further file starts. */
 const TEST_CPU_SECONDS_MAX = 30;
+/** One slow file must not take the time of all the others. */
+const FILE_CPU_SECONDS_MAX = 3;
 const LEFT_OUT_FILE = "dist/check-left-out.txt";
 
 const since = process.argv[2] ?? "HEAD";
@@ -50,7 +52,12 @@ async function runTests(affected: readonly AffectedTest[]): Promise<readonly str
   const chosen = affected.filter(({ file }) => quick.has(file) && !MANUAL_TESTS.includes(file));
   const required = [...MANUAL_TESTS, ...listFiles(chosen.filter(({ distance }) => distance === 0))];
   const optional = listFiles(chosen.filter(({ distance }) => distance > 0));
-  const outcome = await runTestPlan({ required, optional, cpuSecondsMax: TEST_CPU_SECONDS_MAX });
+  const outcome = await runTestPlan({
+    required,
+    optional,
+    cpuSecondsMax: TEST_CPU_SECONDS_MAX,
+    fileCpuSecondsMax: FILE_CPU_SECONDS_MAX,
+  });
 
   const { leftOut, output } = outcome;
   const count = required.length + optional.length - leftOut.length;
@@ -71,7 +78,7 @@ function saveLeftOut(files: readonly string[]): string {
   mkdirSync(dirname(LEFT_OUT_FILE), { recursive: true });
   writeFileSync(LEFT_OUT_FILE, `${files.join("\n")}\n`);
   return (
-    `Left out for time: the ${files.length} test files that are farthest from the change.\n` +
+    `Left out for time: ${files.length} test files that are slow, or far from the change.\n` +
     `Run: npm test -- $(cat ${LEFT_OUT_FILE})`
   );
 }

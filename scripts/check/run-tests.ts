@@ -12,6 +12,8 @@ export interface TestPlan {
   readonly optional: readonly string[];
   /** No optional file starts once this process has used so much CPU time. */
   readonly cpuSecondsMax: number;
+  /** An optional file starts no further test after this CPU time, and counts as left out. */
+  readonly fileCpuSecondsMax: number;
 }
 
 export interface TestOutcome {
@@ -28,29 +30,47 @@ process.once("message", async (plan: TestPlan) => {
   process.send?.(outcome, () => process.exit(0));
 });
 
-async function runPlan({ required, optional, cpuSecondsMax }: TestPlan): Promise<TestOutcome> {
-  const failed: string[] = [];
-  const leftOut: string[] = [];
-  for (const file of [...required, ...optional]) {
-    const isLate = readCpuSeconds() >= cpuSecondsMax && !required.includes(file);
-    if (isLate) leftOut.push(file);
-    else if (!(await runFile(file))) failed.push(file);
+type FileOutcome = "passed" | "failed" | "left out";
+
+async function runPlan(plan: TestPlan): Promise<TestOutcome> {
+  const outcomes = new Map<string, FileOutcome>();
+  for (const file of plan.required) outcomes.set(file, await runFile(file));
+  for (const file of plan.optional) {
+    const isLate = readCpuSeconds() >= plan.cpuSecondsMax;
+    outcomes.set(file, isLate ? "left out" : await runFile(file, plan.fileCpuSecondsMax));
   }
-  return { failed, leftOut };
+
+  const list = (wanted: FileOutcome): readonly string[] =>
+    [...outcomes.keys()].filter((file) => outcomes.get(file) === wanted);
+  return { failed: list("failed"), leftOut: list("left out") };
 }
 
-/** Returns whether it has passed. */
-async function runFile(file: string): Promise<boolean> {
+async function runFile(file: string, cpuSecondsMax = Infinity): Promise<FileOutcome> {
   const mocha = new Mocha({ reporter: FailureReporter, timeout: TIMEOUT_MS }).addFile(file);
   try {
     await mocha.loadFilesAsync();
   } catch (error) {
     console.log(`${file} cannot be loaded:`, error);
-    return false;
+    return "failed";
   }
-  const failures = await new Promise<number>((resolve) => mocha.run(resolve));
+
+  // Loading does not count, because later files share the modules.
+  const deadline = readCpuSeconds() + cpuSecondsMax;
+  let isCutShort = false;
+  const failures = await new Promise<number>((resolve) => {
+    const runner = mocha.run(resolve);
+    let ended = 0;
+    runner.on("test end", () => {
+      ended += 1;
+      if (ended === runner.total || readCpuSeconds() < deadline) return;
+      isCutShort = true;
+      runner.abort();
+    });
+  });
   mocha.dispose();
-  return failures === 0;
+
+  if (failures > 0) return "failed";
+  return isCutShort ? "left out" : "passed";
 }
 
 class FailureReporter extends Mocha.reporters.Base {
