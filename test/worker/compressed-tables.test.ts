@@ -9,7 +9,6 @@ import { TableEncoder } from "@skein/manager/leader/table-encoder";
 import { decodeLeaderMessage } from "@skein/worker/agent/leader-links";
 import { expect } from "chai";
 
-const NEW = { inflates: true, patches: true };
 const read = (bytes: Uint8Array) => decodeLeaderMessage(bytes, inflateMessage, new RouteHistory());
 
 function members(length: number): StoreTableMessage {
@@ -24,19 +23,18 @@ describe("compressed tables", () => {
   const large = members(200);
 
   it("are built once for all workers, which read the same rows", () => {
-    const bytes = encoder.encode(large, NEW);
+    const bytes = encoder.encode(large);
     expect(bytes.length).to.be.below(encode(large).length / 2);
-    expect(encoder.encode(large, NEW)).to.equal(bytes);
+    expect(encoder.encode(large)).to.equal(bytes);
     expect(read(bytes)).to.deep.equal(ok(large));
   });
 
-  it("are not used for a worker of an earlier release, or for a small table", () => {
-    expect(encoder.encode(large, { inflates: false, patches: false })).to.deep.equal(encode(large));
-    expect(encoder.encode(members(3), NEW)).to.deep.equal(encode(members(3)));
+  it("are not used for a small table", () => {
+    expect(encoder.encode(members(3))).to.deep.equal(encode(members(3)));
   });
 
   it("are rejected if they are truncated, nested, too long or not requested", () => {
-    const valid = encoder.encode(large, NEW);
+    const valid = encoder.encode(large);
     const long = encode({ kind: "file", id: "f", data: new Uint8Array(MESSAGE_BYTES_MAX) });
     const truncated = deflateMessage(encode(large)).subarray(0, 100);
     for (const data of [truncated, deflateMessage(valid), deflateMessage(long)]) {

@@ -47,10 +47,10 @@ class Leader {
     },
     VIEW,
   );
-  workers: { readonly patches: boolean; readonly history: RouteHistory; bytes: number }[] = [];
+  workers: { readonly history: RouteHistory; bytes: number }[] = [];
 
-  connect(patches: boolean) {
-    const worker = { patches, history: new RouteHistory(), bytes: 0 };
+  connect() {
+    const worker = { history: new RouteHistory(), bytes: 0 };
     this.workers.push(worker);
     for (const message of this.#table.complete()) this.#send(message, worker);
     return worker;
@@ -71,15 +71,12 @@ class Leader {
   /** The signature covers each route's JSON text, so even the order of the keys must match. */
   #send(message: MessageToWorker, worker: Leader["workers"][number]): void {
     if (message.kind !== "routes") throw new Error("not routes");
-    const bytes = this.#encoder.encode(message, { inflates: true, patches: worker.patches });
+    const bytes = this.#encoder.encode(message);
     worker.bytes = bytes.length;
     const whole = decode(toWorkerSchema, encode({ ...message, signed: SIGNED }));
     const got = decodeLeaderMessage(bytes, inflateMessage, worker.history);
     expect(whole.ok).to.equal(true);
     expect(JSON.stringify(got)).to.equal(JSON.stringify(whole));
-    if (worker.patches) return;
-    const alone = decodeLeaderMessage(bytes, inflateMessage, new RouteHistory());
-    expect(JSON.stringify(alone)).to.equal(JSON.stringify(whole));
   }
 }
 
@@ -94,14 +91,14 @@ describe("route patches", () => {
         port: fc.nat(2),
       }),
       fc.record({ remove: fc.nat(2) }),
-      fc.constantFrom("flush", "flush", "new", "old", "disconnect"),
+      fc.constantFrom("flush", "flush", "connect", "connect", "disconnect"),
     );
     const property = fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const leader = new Leader();
       for (const one of steps) {
         if (one === "flush") leader.flush();
         else if (one === "disconnect") leader.workers = [];
-        else if (typeof one === "string") leader.connect(one === "new");
+        else if (typeof one === "string") leader.connect();
         else if ("remove" in one) leader.set(`s${one.remove}`, undefined);
         else {
           const backends = one.ids.map((at) => task(at, at % 2 === 0 ? one.port : 0));
@@ -120,19 +117,18 @@ describe("route patches", () => {
 
   it("are short if one task of a hundred changes", () => {
     const leader = new Leader();
-    const [old, current] = [leader.connect(false), leader.connect(true)];
+    const current = leader.connect();
     leader.set("s", route("s", { backends: tasks(100) }));
     leader.flush();
-    expect(current.bytes).to.equal(old.bytes);
+    expect(current.bytes).to.be.above(1000);
     leader.set("s", route("s", { backends: tasks(100).slice(1), suspects: [task(0, 80)] }));
     leader.flush();
     expect(current.bytes).to.be.below(400);
-    expect(old.bytes).to.be.above(1000);
   });
 
   it("work for an update and a complete table in several parts", () => {
     const leader = new Leader();
-    leader.connect(true);
+    leader.connect();
     for (const length of [3, 4, 2]) {
       for (const id of ["a", "b", "c"]) {
         const aliases = ["x".repeat(9e5)];
@@ -141,7 +137,7 @@ describe("route patches", () => {
         leader.set(id, route(id, { names, backends: tasks(length) }));
       }
       expect(leader.flush()).to.be.above(1);
-      leader.connect(true);
+      leader.connect();
     }
   });
 

@@ -165,7 +165,7 @@ export function isRestartedLocally({ restartedLocally, message }: TaskStatus): b
   return restartedLocally ?? message.startsWith(LOCAL_RESTART_PREFIX);
 }
 
-/** The suffix of a warning that waiting may cure. Managers up to 0.2.0 decide by it. */
+/** The suffix of a warning that waiting may cure. A stored one may have no code. */
 export const NOT_LISTENING_YET_SUFFIX = " yet";
 /** Follows the task's name in the warning about a task that serves only some of its ports. */
 export const PARTLY_LISTENING_TEXT = " serves its other ports, but does not listen on ";

@@ -35,7 +35,7 @@ const taskTrafficSchema = v.object({
   errors: counter,
   /** Connections and requests in flight. */
   open: counter,
-  /** Evidence for a trial: requests that the task answered well. Older nodes omit all three. */
+  /** Evidence for a trial: requests that the task answered well. */
   answered: v.exactOptional(v.number()),
   /** Requests that failed by the task's fault. */
   failed: v.exactOptional(v.number()),
@@ -45,7 +45,7 @@ const taskTrafficSchema = v.object({
 export type TaskTraffic = Decoded<typeof taskTrafficSchema>;
 
 export const trafficCountsSchema = v.object({
-  /** When the node read its counters. Older nodes omit it. */
+  /** When the node read its counters. */
   wall: v.exactOptional(v.number()),
   services: lenientList(serviceTrafficSchema),
   tasks: lenientList(taskTrafficSchema),

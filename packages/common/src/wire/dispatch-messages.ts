@@ -29,9 +29,9 @@ import {
 } from "./volume-messages.ts";
 
 export const DISPATCH_VERSION = 1;
-/** A worker that accepts `deflated` messages dials with this query parameter. */
+/** A leader of 0.16.0 sends `deflated` messages only if a worker dials with this parameter. */
 export const DISPATCH_DEFLATE_QUERY = "deflate";
-/** A worker that accepts `routes-patch` messages dials with this query parameter. */
+/** Likewise for `routes-patch` messages. */
 export const DISPATCH_PATCH_QUERY = "patch";
 /** A worker that keeps exiting dials with the reason in this parameter, and sends no `hello`. */
 export const DISPATCH_EXITS_QUERY = "exits";

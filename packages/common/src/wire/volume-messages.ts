@@ -1,6 +1,5 @@
 /**
- * Messages about a node's volumes. They use the link of its session. A node sends them only to a
- * leader whose `welcome` has `volumes`, and gets only responses, so no older version receives one.
+ * Messages about a node's volumes. They use the link of its session.
  */
 import * as v from "valibot";
 import type { SessionId } from "../ids.ts";

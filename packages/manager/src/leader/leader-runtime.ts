@@ -18,9 +18,7 @@ import { explainOldNode, isBelowFloor } from "@skein/common/model/version-floor"
 import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
-  DISPATCH_DEFLATE_QUERY,
   DISPATCH_EXITS_QUERY,
-  DISPATCH_PATCH_QUERY,
   fromNodeSchema,
   type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
@@ -48,7 +46,7 @@ import { LinkFaultReporter } from "./link-faults.ts";
 import { NodeProber } from "./node-prober.ts";
 import { describeColdStart } from "./scheduler/awaited-nodes.ts";
 import { WorkerSendQueue } from "./send-queue.ts";
-import { TableEncoder, type TableEncoderDeps, type TableFormats } from "./table-encoder.ts";
+import { TableEncoder, type TableEncoderDeps } from "./table-encoder.ts";
 import { JobServer } from "./volumes/job-server.ts";
 import { VolumeServer } from "./volumes/server.ts";
 
@@ -78,7 +76,7 @@ export interface LeaderRuntimeOptions extends TableEncoderDeps {
   propose(command: Command, done: ProposalCallback): void;
 }
 
-interface WorkerLink extends TableFormats {
+interface WorkerLink {
   readonly link: Link;
   readonly nodeId: NodeId;
 }
@@ -168,9 +166,7 @@ export class LeaderRuntime {
           link.close("no longer the leader");
           return;
         }
-        const inflates = query.has(DISPATCH_DEFLATE_QUERY);
-        const patches = query.has(DISPATCH_PATCH_QUERY);
-        this.#links.set(connection, { link, nodeId, inflates, patches });
+        this.#links.set(connection, { link, nodeId });
         this.#dispatcher.submit({ kind: "opened", connection, nodeId, role });
       },
       message: (bytes) => this.#received(connection, nodeId, bytes),
@@ -291,7 +287,7 @@ export class LeaderRuntime {
   /** A `welcome` tells the node which calls are served here, and how many attachments it holds. */
   #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
     if (message.kind === "routes" || message.kind === "members") {
-      return this.#tables.encode(message, worker);
+      return this.#tables.encode(message);
     }
     if (message.kind === "welcome") {
       const { nodes, index } = this.#options.view;

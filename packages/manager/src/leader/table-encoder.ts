@@ -15,43 +15,28 @@ export interface TableEncoderDeps {
   readonly deflate?: ((bytes: Uint8Array) => Uint8Array) | undefined;
 }
 
-/** What a worker accepts. It says so when it dials. */
-export interface TableFormats {
-  readonly inflates: boolean;
-  readonly patches: boolean;
-}
-
-interface Encodings {
-  readonly plain: Uint8Array;
-  deflated?: Uint8Array;
-}
-
 export class TableEncoder {
   readonly #deps: TableEncoderDeps;
   readonly #history = new RouteHistory();
   /** A message goes to many workers, but enters the history once. */
   readonly #shortened = new WeakMap<MessageToWorker, RoutesPatch["put"] | undefined>();
-  readonly #whole = new WeakMap<MessageToWorker, Encodings>();
-  readonly #patches = new WeakMap<MessageToWorker, Encodings>();
+  readonly #encoded = new WeakMap<MessageToWorker, Uint8Array>();
 
   constructor(deps: TableEncoderDeps) {
     this.#deps = deps;
   }
 
-  encode(message: StoreTableMessage, worker: TableFormats): Uint8Array {
-    const { signTables, deflate } = this.#deps;
-    const signed = signTables?.(message) ?? message;
+  encode(message: StoreTableMessage): Uint8Array {
+    const signed = this.#deps.signTables?.(message) ?? message;
+    const known = this.#encoded.get(signed);
+    if (known !== undefined) return known;
+
     const put = this.#shorten(message);
-    const isPatch = worker.patches && put !== undefined;
-    const cache = isPatch ? this.#patches : this.#whole;
-    const forms = cache.get(signed) ?? {
-      plain: encode(isPatch ? { ...signed, kind: "routes-patch", put } : signed),
-    };
-    cache.set(signed, forms);
-    const { plain } = forms;
-    if (!worker.inflates || deflate === undefined || plain.length < DEFLATE_BYTES_MIN) return plain;
-    forms.deflated ??= encode({ kind: "deflated", data: deflate(plain) });
-    return forms.deflated;
+    const plain = encode(put === undefined ? signed : { ...signed, kind: "routes-patch", put });
+    const data = plain.length < DEFLATE_BYTES_MIN ? undefined : this.#deps.deflate?.(plain);
+    const bytes = data === undefined ? plain : encode({ kind: "deflated", data });
+    this.#encoded.set(signed, bytes);
+    return bytes;
   }
 
   #shorten(message: StoreTableMessage): RoutesPatch["put"] | undefined {

@@ -1,4 +1,4 @@
-/** How workers of this and earlier releases receive a table that is longer than one message. */
+/** How workers receive a table that is longer than one message. */
 
 import { serviceId } from "@skein/common/ids";
 import { MESSAGE_BYTES_MAX } from "@skein/common/limits";
@@ -66,12 +66,6 @@ describe("a table longer than a message", () => {
       expect(messages.length).to.be.above(5);
       for (const item of messages) expect(encode(item).length).to.be.below(MESSAGE_BYTES_MAX);
     }
-  });
-
-  it("arrives complete at a worker that does not join parts", () => {
-    const rows = appliedOneByOne(longTable().messages.flat());
-    expect([...rows.keys()]).to.deep.equal(ids.slice(1));
-    expect(new Set(rows.values())).to.deep.equal(new Set(["2"]));
   });
 
   it("takes effect when its last part arrives", () => {

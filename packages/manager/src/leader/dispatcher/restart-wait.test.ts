@@ -39,8 +39,8 @@ describe("an announced restart (D14)", () => {
     ["a data plane process", INSTALLED, "answered", 60_000, OVERDUE],
     ["a data plane process", INSTALLED, "refused", 5000, SILENT],
     ["a data plane process", INSTALLED, "unknown", 5000, SILENT],
-    ["a thread or an earlier release", {}, "refused", 60_000, OVERDUE],
-    ["a thread or an earlier release", {}, "unknown", 5000, SILENT],
+    ["a thread", {}, "refused", 60_000, OVERDUE],
+    ["a thread", {}, "unknown", 5000, SILENT],
     ["a relayed node", RELAYED, "unknown", 60_000, OVERDUE],
   ] as const;
   for (const [kind, more, outcome, ms, state] of cases) {

@@ -67,7 +67,7 @@ describe("worker-logs", () => {
     expect([node.credit, node.isPaused]).to.deep.equal([4 * logMessageCost(LINE), false]);
   });
 
-  it("pauses an older node that ignores its window, and loses no line (W1, W2)", () => {
+  it("pauses a node that ignores its window, and loses no line (W1, W2)", () => {
     const node = new Node();
     const sent = Math.ceil(LOG_INBOX_BYTES_MAX / LINE.length);
     node.send(sent);
