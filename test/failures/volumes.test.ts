@@ -81,9 +81,11 @@ describe("a service with a local volume", function volumes() {
   });
 
   it("is not moved if its running service would not follow it", async () => {
-    const { code, err } = await cluster().attempt("volume", "move", "cachedata", "worker-2");
-    expect(code).to.equal(1);
-    expect(err, err).to.match(/does not stay with its volumes/);
+    // The leader gives other reasons until it has heard from the volume's node again.
+    await until(30_000, "the service is named as the reason", async () =>
+      (await refusal("move", "cachedata", "worker-2")).includes("does not stay with its volumes"),
+    );
+    expect(await cluster().skein("volume", "ls")).to.match(/cachedata +cache.1 +worker-1/);
   });
 
   it("does not replace the target's empty volume unasked while it runs", async () => {

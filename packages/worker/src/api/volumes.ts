@@ -244,7 +244,7 @@ export function listVolumeHolders(deps: ContainerDeps, name: string): readonly L
 }
 
 /**
- * A node's part in `skein volume move`, `backup` and `restore`: GET sends a volume as a tar, POST
+ * A node's part in `skein volume backup`, `restore` and `rm`: GET sends a volume as a tar, POST
  * receives one, DELETE removes it. `check=true` only validates. None of them touches a volume that
  * is in use, except a GET with `live=true`. A POST replaces a volume only with `replace=true`.
  *
