@@ -160,7 +160,7 @@ export class VolumePlacer {
     if (names.flatMap(this.#lookup).some((copy) => copy.isMissing && copy.nodeId === nodeId)) {
       return { why: "its directory is missing there" };
     }
-    // The node itself makes a successor wait, but not before 0.9.0. A task that is held at `ready`
+    // The node makes a successor wait too, but only on volumes. A task that is held at `ready`
     // may prepare: promote.ts starts it after its predecessor.
     const spec = this.#view.services.get(task.serviceId)?.spec;
     if (task.desired !== "running" || !spec) return undefined;
