@@ -12,12 +12,15 @@ import {
   needRelease,
 } from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 import * as late from "./boot/late-server.ts";
 
 const DEADLINE_MS = 120_000;
 const CLI = "packages/cli/bin/skein";
 const UNIT = "/etc/systemd/system/skein.service";
+const STAMP = "/usr/local/lib/skein/units.json";
+/** The next version then writes its units, also if they are those of the last release. */
+const OUTDATE_UNITS = `echo older >${STAMP}`;
 /** A worker that starts completely, but is never steady. */
 const EXITS_WHEN_READY = `setInterval(() => {
   const fs = process.getBuiltinModule("fs");
@@ -35,6 +38,10 @@ describe("one server", function () {
   let release: BuiltRelease | undefined;
 
   const init = () => server.sh(`docker swarm init --advertise-addr ${server.address}`);
+  const upgrade = async () => {
+    await server.sh(`${OUTDATE_UNITS}; skein upgrade ${findPackageRoot()}`);
+    await until(DEADLINE_MS, "the new units", () => server.sh(`grep -q Unit ${STAMP}`));
+  };
   const waitForDegraded = () =>
     until(DEADLINE_MS, "a problem", async () =>
       (await server.readStatus()).problems.find(({ kind }) => kind === "node-degraded"),
@@ -144,10 +151,7 @@ describe("one server", function () {
     await waitForTrial();
     expect(await readUnits()).to.equal(old);
 
-    await server.sh(`skein upgrade ${findPackageRoot()}`);
-    await until(DEADLINE_MS, "the new units", () =>
-      server.sh("systemctl is-active skein-shutdown"),
-    );
+    await upgrade();
     const current = await readUnits();
     // The old release cannot start within this time.
     expect(await server.sh("! skein upgrade --rollback --timeout 1ms 2>&1")).to.include(
@@ -156,7 +160,9 @@ describe("one server", function () {
     expect(await readUnits()).to.equal(current);
 
     await server.sh("skein upgrade --rollback");
-    expect(await readUnits()).to.equal(old);
+    await eventually(DEADLINE_MS, "the release writes its own units", async () => {
+      expect(await readUnits()).to.equal(old.replace("# edited\n", ""));
+    });
   });
 
   it("gets a new unit by an upgrade, and keeps a drop-in", async function () {
@@ -170,10 +176,7 @@ describe("one server", function () {
 
     const show = "systemctl show skein -p After -p Environment -p NeedDaemonReload";
     expect(await server.sh(show)).not.to.include("remote-fs.target");
-    await server.sh(`skein upgrade ${findPackageRoot()}`);
-    await until(DEADLINE_MS, "the new units", () =>
-      server.sh("systemctl is-active skein-shutdown"),
-    );
+    await upgrade();
     const shown = await server.sh(show);
     for (const part of ["remote-fs.target", "OPERATOR=kept", "NeedDaemonReload=no"]) {
       expect(shown).to.include(part);

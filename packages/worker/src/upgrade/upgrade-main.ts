@@ -13,11 +13,7 @@ import { must } from "@skein/common/assert";
 import { findLockHolder, lockDirectory } from "@skein/common/system/fs/lock-file";
 import { sendHttpRequest } from "@skein/common/system/http/client";
 import { Installation } from "@skein/common/system/install/installation";
-import {
-  readSavedUnits,
-  readUnitFiles,
-  restoreSystemdUnits,
-} from "@skein/common/system/install/systemd-units";
+import { readUnitFiles, restoreSystemdUnits } from "@skein/common/system/install/systemd-units";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import * as v from "valibot";
@@ -56,7 +52,6 @@ async function upgrade(): Promise<void> {
 
 /** Returns why the new version is rejected, or undefined if it is kept. */
 async function attempt(): Promise<string | undefined> {
-  await restoreSystemdUnits(installation, readSavedUnits(installation, to));
   installation.link("trial", to);
   await restart();
   const reason = await awaitSteady();

@@ -8,7 +8,6 @@
  *   current, previous    links to versions
  *   trial-BOOT           a link that `run` prefers while an upgrade is not confirmed
  *   units.json           the systemd units as they were last written
- *   units-BUILD.json     those of an earlier release, for a rollback
  *   upgrade.json         the state of the last upgrade
  *
  * Invariant I1: `current` changes only after the new version was ready. A trial is named after the

@@ -3,9 +3,7 @@ import { execFile } from "node:child_process";
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual, promisify } from "node:util";
-import * as v from "valibot";
 import { SHUTDOWN_TIMEOUT_MS } from "../../model/node-shutdown.ts";
-import { decodeJson } from "../../schema.ts";
 import { replaceFile } from "../fs/replace-file.ts";
 import type { Installation, InstallSettings } from "./installation.ts";
 
@@ -18,12 +16,12 @@ const UNIT_NAMES = [SHUTDOWN_UNIT_NAME, SYSTEMD_UNIT_NAME];
 
 const isSystem = (): boolean => process.getuid?.() === 0;
 
-/** The texts of the units by name, and of `units.json`. An earlier release may lack some. */
-const unitFilesSchema = v.object({
-  units: v.record(v.string(), v.string()),
-  stamp: v.optional(v.string()),
-});
-export type UnitFiles = v.InferOutput<typeof unitFilesSchema>;
+export interface UnitFiles {
+  /** The texts by name. An operator may have deleted one. */
+  readonly units: Readonly<Record<string, string>>;
+  /** The text of `units.json`, which an interrupted write leaves missing. */
+  readonly stamp: string | undefined;
+}
 
 /** Writes both units. `path` is that of the node's. */
 export function writeSystemdUnits(
@@ -62,18 +60,12 @@ export function readUnitFiles(installation: Installation): UnitFiles | undefined
   const path = installation.settings()?.unit;
   if (path === undefined || !existsSync(path)) return undefined;
 
-  const units: UnitFiles["units"] = {};
+  const units: Record<string, string> = {};
   for (const name of UNIT_NAMES) {
     const text = readText(join(dirname(path), name));
     if (text !== undefined) units[name] = text;
   }
   return { units, stamp: readText(locateStamp(installation)) };
-}
-
-/** The units that this build had, if its successor has replaced them. */
-export function readSavedUnits(installation: Installation, build: string): UnitFiles | undefined {
-  const text = readText(locateSavedUnits(installation, build));
-  return text === undefined ? undefined : decodeJson(unitFilesSchema, text);
 }
 
 export async function restoreSystemdUnits(
@@ -99,11 +91,6 @@ export async function updateSystemdUnits(installation: Installation): Promise<vo
 
   if (present.units[SYSTEMD_UNIT_NAME] !== wanted[SYSTEMD_UNIT_NAME]) {
     copyFileSync(settings.unit, join(installation.directory, `${SYSTEMD_UNIT_NAME}.previous`));
-    // A release that leaves no stamp cannot write its own units after a rollback.
-    const previous = installation.linked("previous");
-    if (previous !== undefined && present.stamp === undefined) {
-      replaceFile(locateSavedUnits(installation, previous), JSON.stringify(present));
-    }
   }
   await writeSystemdUnits(installation, settings, settings.unit);
 }
@@ -120,10 +107,6 @@ export async function systemctl(...args: readonly string[]): Promise<void> {
 
 function readText(path: string): string | undefined {
   return existsSync(path) ? readFileSync(path, "utf8") : undefined;
-}
-
-function locateSavedUnits({ directory }: Installation, build: string): string {
-  return join(directory, `units-${build}.json`);
 }
 
 function locateStamp({ directory }: Installation): string {
