@@ -17,7 +17,7 @@ function findAll(source: string, ...patterns: readonly RegExp[]): readonly strin
   return patterns.flatMap((pattern) => [...source.matchAll(pattern)].map(([, name = ""]) => name));
 }
 
-/** Files, host names, a systemd unit and secrets. */
+/** Files, host names, a systemd unit, secrets and a removed setting. */
 const NOT_LABELS = [
   "skein.sock",
   "skein.tgz",
@@ -27,6 +27,7 @@ const NOT_LABELS = [
   "skein.alert",
   "skein.backup-passphrase",
   "skein.backup-destination",
+  "skein.acme.renewal",
 ];
 /** Names and prefixes of the secrets of ACME. */
 const ACME_SECRETS = ["skein.acme.account", "skein.acme.order", "skein.cert"];

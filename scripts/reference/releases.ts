@@ -57,7 +57,7 @@ export const RELEASES: readonly Release[] = [
   { version: "0.16.0", formats: { COMMAND_VERSION: 17 } },
   {
     version: "0.17.0",
-    formats: { COMMAND_VERSION: 18 },
+    formats: { COMMAND_VERSION: 18, REPAIRS_VERSION: 1 },
     features: ["An update of a node keeps its labels `skein.volume.*`"],
   },
 ];
