@@ -80,7 +80,6 @@ const leaderlessTaskSchema = v.object({
 });
 export type LeaderlessTask = Decoded<typeof leaderlessTaskSchema>;
 
-/** Later fields stay optional: `skein upgrade` must read a node that is too old, to name it. */
 export const machineInfoSchema = v.object({
   name: v.string(),
   /** Skein's version. On an installed node it includes a digest of the program's files. */

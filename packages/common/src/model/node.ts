@@ -102,7 +102,7 @@ export const nodeStatusSchema = v.object({
   state: nodeStateSchema,
   /**
    * Set while the node is down, since command version 5. On a ready node, `ended` means that its
-   * worker announced a restart. Releases before 0.9.0 keep that value and ignore it.
+   * worker announced a restart.
    */
   cause: v.exactOptional(downCauseSchema),
   /** The message says why its worker exits at every start. */

@@ -103,6 +103,7 @@ describe("the repairs of an old state directory", () => {
     }
     for (const path of [running, copied, copy])
       expect(fs.lstatSync(path).isDirectory()).to.equal(true);
+    expect(isStored(), "the next start closes those").to.equal(false);
     expect(fs.readlinkSync(old)).to.equal(join(cache, "mounted", digest.slice(7)));
     expect(readMode(join(cache, "mounted"))).to.equal(0o700);
 

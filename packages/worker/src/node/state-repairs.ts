@@ -103,18 +103,22 @@ function closeBundles(cache: string): void {
   const pids = fs.readdirSync("/proc").filter(Number);
   const inUse = pids.map((pid) => readOrEmpty(() => fs.readlinkSync(`/proc/${pid}/cwd`)));
   fs.mkdirSync(join(cache, MOUNTED_BUNDLES), { recursive: true, mode: 0o700 });
-  for (const name of open) {
+  // P2. A task's wrapper works in its bundle, or in a copy whose name starts like the bundle's.
+  const unused = open.filter((name) => {
+    const real = fs.realpathSync(join(cache, name));
+    return !inUse.some((directory) => directory.startsWith(real));
+  });
+  for (const name of unused) {
     const path = join(cache, name);
-    // P2. A task's wrapper works in its bundle, or in a copy whose name starts like the bundle's.
-    const real = fs.realpathSync(path);
-    if (inUse.some((directory) => directory.startsWith(real))) continue;
-
     const wanted = join(cache, MOUNTED_BUNDLES, name);
     const moved = fs.existsSync(wanted) ? `${wanted}.${randomUUID()}` : wanted;
     // Only root may move a read-only directory.
     fs.chmodSync(path, 0o755);
     fs.renameSync(path, moved);
     fs.symlinkSync(moved, path);
+  }
+  if (unused.length < open.length) {
+    throw new Error("all users can read a bundle that an old task runs from; reboot this machine");
   }
 }
 
