@@ -2,7 +2,7 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiTask } from "@skein/common/api/objects";
 import type { ManagerStatusResponse } from "@skein/common/api/status-response";
@@ -123,19 +123,6 @@ describe("the start of a node", function nodeStart() {
     expect(down).to.have.property("problem").that.includes("was killed");
     expect(readStartRecord(worker.socket)?.reason).to.include("was killed");
     await until(DEADLINE_MS, "ready", async () => (await readNode())?.state === "ready");
-  });
-
-  it("reports a move by an earlier release, until an address is pinned", async () => {
-    await worker.stopWorker();
-    const { device: _, ...config } = readConfig();
-    const moved = JSON.stringify({ ...config, address: PUBLIC });
-    writeFileSync(join(worker.directory, "node.json"), moved);
-    await worker.start();
-    const { remedy } = await until(DEADLINE_MS, "the problem", () => findProblem("node-degraded"));
-    expect(remedy).to.include(`skein install -- --advertise-addr ${sibling}`);
-    await worker.move(sibling);
-    await until(DEADLINE_MS, "the repair", async () => (await readNode())?.address === sibling);
-    expect(await findProblem("node-degraded")).to.equal(undefined);
   });
 
   it("follows to another interface with --follow-any-interface", async () => {

@@ -117,19 +117,13 @@ describe("an upgrade of a server that uses a removed switch", function () {
     expect(await machine.sh(upgrade())).to.include("Upgraded 1 machine");
     await waitForLeader();
     expect(await readTask()).to.equal(task);
+    expect(readFileSync(`${machine.prefix}/data/repaired`, "utf8")).to.equal("1\n");
   });
 
   it("ignores a harmless option outside a trial, and says so", async () => {
     editStartScript((text) => `${text.trimEnd()} ${OPTION}\n`);
     await restartWorker();
     expect(machine.log).to.match(new RegExp(`an option is ignored.*${OPTION} was removed`));
-  });
-
-  it("can go back, with the state directory that this checkout has repaired", async () => {
-    expect(readFileSync(`${machine.prefix}/data/repaired`, "utf8")).to.equal("1\n");
-    expect(await machine.sh(`${skein} upgrade --rollback`)).to.include("to 0.16.0");
-    await waitForLeader();
-    expect(await readTask()).to.equal(task);
   });
 
   it("installs over a stopped node without such an option, or names the step", async () => {

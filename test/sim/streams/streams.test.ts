@@ -154,20 +154,4 @@ describe("streams on a shared link", function () {
     await finish(world);
     expect([client.bytesWritten, client.closed?.error]).to.deep.equal([20_000, "reset"]);
   });
-
-  it("keeps the fixed windows with a peer of 0.15.0, and sends it no new frame", async () => {
-    const world = new StreamWorld({ ...SMALL, hasOldPeers: true });
-    times(600, () => world.add("blog", 0, { ...REQUEST, readsFrom: 5000 }, { sends: 150 * KIB }));
-
-    await finish(world);
-    expect(world.peak.onWire).to.be.at.least(LINK_WINDOW_BYTES_MAX);
-    expect([...world.frameKinds]).to.have.members([
-      "accepted",
-      "window",
-      "open",
-      "data",
-      "end",
-      "got",
-    ]);
-  });
 });

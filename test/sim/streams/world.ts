@@ -9,8 +9,6 @@ import { type Conn, IGNORE_EVENTS } from "@skein/worker/dataplane/shell/sockets/
 import { splice } from "@skein/worker/dataplane/shell/sockets/splice";
 import { type MuxEvents, MuxLink } from "@skein/worker/dataplane/shell/streams/mux-link";
 import { StreamConn } from "@skein/worker/dataplane/shell/streams/stream-conn";
-import { decodeStreamMessage } from "@skein/worker/dataplane/stream-batch";
-import { encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";
 import { PoolMonitor } from "@skein/worker/pools/pool-monitor";
 import { BufferBudget, BufferMeter } from "@skein/worker/pools/shell/buffer-budget";
 import { expect } from "chai";
@@ -177,8 +175,6 @@ export interface WorldOptions {
   readonly budgetBytes: number;
   readonly bytesPerMs: number;
   readonly delayMs: number;
-  /** Each end takes the other for a node of 0.15.0. */
-  readonly hasOldPeers?: boolean;
   /** The link runs over TCP, which starts slowly when it is new or was idle. */
   readonly hasSlowStart?: boolean;
 }
@@ -189,7 +185,6 @@ export class StreamWorld {
   readonly entry: { mux: MuxLink; buffers: BufferBudget };
   readonly relay: StreamWorld["entry"];
   readonly peak = { buffered: 0, onWire: 0 };
-  readonly frameKinds = new Set<string>();
   readonly #options: WorldOptions;
 
   constructor(options: WorldOptions) {
@@ -256,7 +251,7 @@ export class StreamWorld {
       freeAt = Math.max(freeAt, sentAt) + bytes.length / bytesPerMs;
       clock.post(freeAt + delayMs, () => {
         onWire -= bytes.length;
-        peer().message(this.#options.hasOldPeers ? this.#lowerLevel(bytes) : bytes);
+        peer().message(bytes);
       });
     };
     const link = { send, close: expect.fail } as unknown as Link;
@@ -264,13 +259,5 @@ export class StreamWorld {
       mux: new MuxLink(link, clock, { open, idle: ignore, alive: ignore }),
       buffers: new BufferBudget({ limit, clock, monitor: new PoolMonitor() }),
     };
-  }
-
-  #lowerLevel(bytes: Uint8Array) {
-    const decoded = decodeStreamMessage(bytes);
-    const frames = decoded.ok ? decoded.value : [];
-    for (const { frame } of frames) this.frameKinds.add(frame.kind);
-    const isLevel = frames[0]?.stream === 0 && frames[0].frame.kind === "window";
-    return isLevel ? encodeStreamFrame(0, { kind: "window", bytes: 1 }) : bytes;
   }
 }

@@ -66,7 +66,6 @@ export class MuxLink {
     // A node of 0.16.0 waits for these two before it sends batches or uses those frames.
     this.send(0, { kind: "accepted" });
     this.send(0, { kind: "window", bytes: STREAM_FEATURE_LEVEL });
-    this.#mark();
   }
 
   add(stream: number, receiver: StreamReceiver): void {
@@ -198,6 +197,9 @@ export class MuxLink {
         this.#window.echoed(this.#clock.now());
         this.#mark();
         return this.#pull();
+      case "window":
+        // The first mark measures the round trip, so it waits until the peer is running.
+        return this.#mark();
       case "ping":
         return this.send(0, { kind: "pong" });
       case "pong":
