@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { ApiClient, parseErrorMessage, simplifyErrorMessage } from "@skein/cli/api/client";
 import { retryDelayMs } from "@skein/cli/api/retry-after";
+import { ERROR_CODE_HEADER } from "@skein/common/api/api-error";
 import { expect } from "chai";
 
 describe("the API client", () => {
@@ -30,7 +31,7 @@ describe("the API client", () => {
       if (how === "answers") response.end(JSON.stringify({ from: name }));
       if (how === "cuts") request.socket.destroy();
       if (how !== "is cut off") return;
-      response.statusCode = 503;
+      response.writeHead(503, { [ERROR_CODE_HEADER]: "no-leader" });
       response.end(JSON.stringify({ message: "The swarm does not have a leader." }));
     });
     servers.push(server);

@@ -27,7 +27,7 @@ import type {
   MessageFromWorker,
   MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
-import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
+import { fromNodeSchema, fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
 import { assignment } from "@skein/worker/agent/testing";
 import { expect } from "chai";
 import type { ApiBackend } from "../../packages/manager/src/api/shell/backend.ts";
@@ -118,6 +118,8 @@ class Bench {
 
   #message(bytes: Uint8Array): void {
     const decoded = decode(fromWorkerSchema, bytes);
+    // This leader leaves the calls about volumes unanswered.
+    if (!decoded.ok && decode(fromNodeSchema, bytes).ok) return;
     if (!decoded.ok) throw new Error(decoded.error.reason);
     const message = decoded.value;
     this.received.push(message);

@@ -120,8 +120,8 @@ describe("streams on a shared link", function () {
   });
 
   it("matches the fixed window for one stream on a long path, also after a pause", async () => {
-    const timeDownloads = async (hasOldPeers: boolean) => {
-      const world = new StreamWorld({ ...FAR, hasOldPeers });
+    const timeDownloads = async (hasFixedWindow: boolean) => {
+      const world = new StreamWorld({ ...FAR, hasFixedWindow });
       // The first opens the link. The second ends in TCP's slow start, and shows too low a rate.
       const downloads = [2000, 400 * KIB, 5 * MIB, 5 * MIB].map((sends, at) =>
         world.add("files", 12_000 * at, REQUEST, { sends }),
@@ -132,7 +132,8 @@ describe("streams on a shared link", function () {
     };
 
     const fixedMs = await timeDownloads(true);
-    for (const [at, ms] of (await timeDownloads(false)).entries()) {
+    const measuredMs = await timeDownloads(false);
+    for (const [at, ms] of measuredMs.entries()) {
       expect(ms / (fixedMs[at] ?? 0), `download ${at}`).to.be.below(1.02);
     }
   });

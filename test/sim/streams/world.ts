@@ -9,6 +9,8 @@ import { type Conn, IGNORE_EVENTS } from "@skein/worker/dataplane/shell/sockets/
 import { splice } from "@skein/worker/dataplane/shell/sockets/splice";
 import { type MuxEvents, MuxLink } from "@skein/worker/dataplane/shell/streams/mux-link";
 import { StreamConn } from "@skein/worker/dataplane/shell/streams/stream-conn";
+import { decodeStreamMessage } from "@skein/worker/dataplane/stream-batch";
+import { encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";
 import { PoolMonitor } from "@skein/worker/pools/pool-monitor";
 import { BufferBudget, BufferMeter } from "@skein/worker/pools/shell/buffer-budget";
 import { expect } from "chai";
@@ -175,6 +177,8 @@ export interface WorldOptions {
   readonly budgetBytes: number;
   readonly bytesPerMs: number;
   readonly delayMs: number;
+  /** No echo arrives, so neither end measures the link. */
+  readonly hasFixedWindow?: boolean;
   /** The link runs over TCP, which starts slowly when it is new or was idle. */
   readonly hasSlowStart?: boolean;
 }
@@ -251,7 +255,8 @@ export class StreamWorld {
       freeAt = Math.max(freeAt, sentAt) + bytes.length / bytesPerMs;
       clock.post(freeAt + delayMs, () => {
         onWire -= bytes.length;
-        peer().message(bytes);
+        const messages = this.#options.hasFixedWindow ? dropEchoes(bytes) : [bytes];
+        for (const message of messages) peer().message(message);
       });
     };
     const link = { send, close: expect.fail } as unknown as Link;
@@ -260,4 +265,12 @@ export class StreamWorld {
       buffers: new BufferBudget({ limit, clock, monitor: new PoolMonitor() }),
     };
   }
+}
+
+function dropEchoes(bytes: Uint8Array): readonly Uint8Array[] {
+  const decoded = decodeStreamMessage(bytes);
+  if (!decoded.ok) return expect.fail(decoded.error);
+  return decoded.value
+    .filter(({ frame }) => frame.kind !== "echo")
+    .map(({ stream, frame }) => encodeStreamFrame(stream, frame));
 }
