@@ -39,17 +39,20 @@ function listFrames(messages: readonly Uint8Array[]): readonly StreamFrame[] {
 }
 
 describe("MuxLink", () => {
-  it("announces what a node of 0.16.0 waits for, and measures the link at once", async () => {
-    const { announcement } = await open();
+  it("announces what a node of 0.16.0 waits for, and marks once the peer runs", async () => {
+    const { mux, sent, announcement } = await open();
     expect(listFrames(announcement)).to.deep.equal([
       { kind: "accepted" },
       { kind: "window", bytes: 2 },
-      { kind: "mark" },
     ]);
+    for (const bytes of announcement) mux.message(bytes);
+    expect(listFrames(await sent())).to.deep.equal([{ kind: "mark" }]);
   });
 
   it("sends the frames of one turn in one message", async () => {
-    const { mux, sent } = await open();
+    const { mux, sent, announcement } = await open();
+    for (const bytes of announcement) mux.message(bytes);
+    await sent();
     for (const stream of [1, 2]) mux.send(stream, { kind: "data", payload: "hello" });
     const value = [1, 2].map((stream) => ({ stream, frame: { kind: "data", payload: "hello" } }));
     expect((await sent()).map(decodeStreamMessage)).to.deep.equal([{ ok: true, value }]);
