@@ -4,7 +4,7 @@
  */
 import type { Labels } from "./labels/row.ts";
 
-/** What a node was told. Absent parts are unknown to the caller. */
+/** The configuration of a node. Absent parts are unknown to the caller. */
 export interface NodeSwitches {
   /** The worker's options. */
   readonly options?: readonly string[];

@@ -1,6 +1,6 @@
 /**
  * What an update of a node means for its labels `skein.volume.*`. The store keeps them whatever the
- * update says, so a client that meant to change one is told.
+ * update says, so a client that meant to change one gets an error or a warning.
  */
 import { badRequest, type Checked } from "@skein/common/api/api-error";
 import { hasFeature } from "@skein/common/model/features";
