@@ -56,7 +56,7 @@ export const retiredCopySchema = v.object({
   standby: v.exactOptional(v.pick(standbySchema, ["snapshot", "volumes"])),
   /** It was retired because the owner's disk was older than its snapshot. */
   isNewer: mark,
-  /** A promotion retired it, so it has the writes that the promoted copy lacked. */
+  /** It has writes that its successor lacks: after a promotion, or a restore without the owner. */
   hasLostWrites: mark,
   /** Its node is to delete it. `automatic` waits while the set's own copy is in doubt. */
   discard: v.exactOptional(v.picklist(["requested", "automatic"])),
@@ -97,7 +97,7 @@ export const volumeOperationSchema = v.object({
   source: v.exactOptional(restoreSourceSchema),
   /** The user has confirmed that the owner's machine is off. */
   isOwnerOff: mark,
-  /** The owner did not respond when the user asked for this promotion. */
+  /** The owner did not respond when the user asked for this, or since `isOwnerOff` was set. */
   isOwnerSilent: mark,
   /** The user allows it to retire copies that the target's node has. */
   replaces: mark,

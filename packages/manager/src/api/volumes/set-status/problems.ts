@@ -169,7 +169,7 @@ function findLostWrites({ view, set }: Context): Issue {
   if (copy === undefined) return undefined;
   const id = copy.id.slice(0, 12);
   const { node, nodeState } = describePlace(view, copy);
-  const problem = `its retired copy ${id} on ${node} may have writes that a promotion lost`;
+  const problem = `its retired copy ${id} on ${node} may have writes that the volume lacks`;
   if (nodeState !== "ready") {
     return ["volume-writes-lost", problem, `to get at them, bring ${node} back`];
   }

@@ -350,6 +350,81 @@ describe("a restore", () => {
     expect(cluster.set().lastOperation?.isCancelled).to.equal(true);
   });
 
+  const restore = (cluster: SetCluster, isOwnerOff = false) =>
+    cluster.ask(planRestore(cluster.context, DATA, { source: source(), isOwnerOff, ...W2 }));
+  const silences: Record<string, (cluster: SetCluster) => void> = {
+    "was down at the start": (one) => {
+      one.down("w1");
+      restore(one, true);
+    },
+    "was down at the start, and the user said so later": (one) => {
+      one.down("w1");
+      restore(one);
+      restore(one, true);
+    },
+    "was off before the leader noticed": (one) => {
+      restore(one, true);
+      one.down("w1");
+    },
+    "went down during the download": (one) => {
+      restore(one);
+      one.down("w1");
+      restore(one, true);
+    },
+  };
+  for (const [name, silence] of Object.entries(silences)) {
+    it(`stops if the owner returns that ${name}, and goes through when repeated (S10)`, () => {
+      const cluster = withStandby();
+      const { directories } = cluster.set();
+      silence(cluster);
+      cluster.pass(0).up("w1");
+      expect(cluster.work().describe("db").at(-1)).to.equal("db.1 w1 running");
+      expect(cluster.set()).to.deep.include({ directories, retired: [] });
+      expect(cluster.set().lastOperation?.error).to.match(/w1 is back.*repeat the command/s);
+
+      restore(cluster, true);
+      expect(cluster.work().where("db")).to.equal("w2");
+      expect(countLosses(cluster)).to.equal(1);
+    });
+
+    it(`reports the lost writes of an owner that ${name}`, () => {
+      const cluster = withStandby();
+      silence(cluster);
+      expect([cluster.work().where("db"), countLosses(cluster)]).to.deep.equal(["w2", 1]);
+    });
+  }
+
+  function countLosses({ view, context }: SetCluster): number {
+    const problems = findSetProblems(view, [], context.wall);
+    return problems.filter(({ kind }) => kind === "volume-writes-lost").length;
+  }
+
+  it("stops while it waits for the word that the owner is off, if the owner returns", () => {
+    const cluster = withStandby();
+    cluster.down("w1");
+    restore(cluster);
+    expect(cluster.work().phase()).to.equal("fencing");
+    cluster.up("w1");
+    expect(cluster.work().describe("db").at(-1)).to.equal("db.1 w1 running");
+  });
+
+  it("goes on if the owner returns without its directory", () => {
+    const cluster = withStandby();
+    cluster.down("w1");
+    restore(cluster, true);
+    cluster.up("w1");
+    cluster.lose("w1", "data");
+    expect([cluster.work().where("db"), countLosses(cluster)]).to.deep.equal(["w2", 0]);
+  });
+
+  it("is neither stopped nor reported if it began beside an owner that only reboots", () => {
+    const cluster = withStandby();
+    restore(cluster);
+    cluster.down("w1");
+    cluster.pass(0).up("w1");
+    expect([cluster.work().where("db"), countLosses(cluster)]).to.deep.equal(["w2", 0]);
+  });
+
   it("retires the standby if the owner's copy is lost", () => {
     const cluster = withStandby();
     const { standby } = cluster.set();

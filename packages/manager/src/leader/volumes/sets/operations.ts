@@ -5,8 +5,8 @@
  *   S8. The switch follows a fence: the owner has confirmed its lock, or it is not ready and cannot
  *       be running a task, or the user has said that it is off.
  *   S9. A move switches only after a final capture that began under the lock.
- *   S10. A promotion that began without its owner does not switch once the owner is back with its
- *        directories.
+ *   S10. A promotion or a restore that the user asked for without its owner does not switch once
+ *        the owner is back with its directories.
  */
 import type { Node } from "@skein/common/model/node";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -47,6 +47,7 @@ import {
   endOperation,
   listReturning,
   listTargetVolumes,
+  markSilentOwner,
   planSwitch,
   releaseTarget,
 } from "./switch.ts";
@@ -187,6 +188,10 @@ function stepBeforeSwitch(state: State): OperationStep {
     const cause = `node ${set.owner?.nodeName} is back with the newer files, so they stay in use`;
     return fail(state, `${cause}\nTo go back to the older copy anyway, repeat the command.`);
   }
+
+  // The user may know that the machine is off before the leader does, or say so only later.
+  const marked = operation.isOwnerOff ? markSilentOwner(view, set, operation) : operation;
+  if (marked !== operation) return { set: { ...set, operation: marked } };
 
   if (target === undefined) return chooseRestoreTarget(state);
   const node = view.nodes.get(target.nodeId);

@@ -24,7 +24,6 @@ import {
   createAttempts,
   createSet,
   findNodeFault,
-  isPlaceReady,
   patchRow,
   removeSet,
   requestBackup,
@@ -418,17 +417,8 @@ export function planPromote(
     phase: "fencing",
     target,
     ...(options.isOwnerOff && { isOwnerOff: true as const }),
-    ...markSilentOwner(context.view, set),
   } as const;
   return toPlan(beginOperation(context, { ...set, retired }, start));
-}
-
-function markSilentOwner(
-  view: ClusterView,
-  { owner }: VolumeSet,
-): Pick<VolumeOperation, "isOwnerSilent"> {
-  const isSilent = owner !== undefined && !isPlaceReady(view, owner);
-  return isSilent ? { isOwnerSilent: true } : {};
 }
 
 /** On another node, the target must not separate the tasks from volumes that are still good. */

@@ -21,6 +21,7 @@ import { toDirectories } from "./groups.ts";
 import { doesServiceMount, findSetOfCopy, getSlotService } from "./members.ts";
 import {
   interruptJobs,
+  isPlaceReady,
   type Place,
   patchRow,
   requestCapture,
@@ -40,14 +41,22 @@ type Failure = string | typeof CANCELLED;
 type Start = Omit<VolumeOperation, "id" | "startedAt">;
 
 export function beginOperation(
-  { wall, newId }: SetContext,
+  { view, wall, newId }: SetContext,
   set: VolumeSet,
   start: Start,
 ): VolumeSet {
-  return {
-    ...interruptJobs(endOperation(set, wall)),
-    operation: { id: newId(), startedAt: wall, ...start },
-  };
+  const operation = markSilentOwner(view, set, { id: newId(), startedAt: wall, ...start });
+  return { ...interruptJobs(endOperation(set, wall)), operation };
+}
+
+/** For S10. A move gives up no write, and a cluster's restore has a rule of its own. */
+export function markSilentOwner(
+  view: ClusterView,
+  { owner }: VolumeSet,
+  operation: VolumeOperation,
+): VolumeOperation {
+  if (operation.kind === "move" || operation.rebuild || operation.isOwnerSilent) return operation;
+  return owner && !isPlaceReady(view, owner) ? { ...operation, isOwnerSilent: true } : operation;
 }
 
 export function endOperation(set: VolumeSet, endedAt: number, error?: Failure): VolumeSet {
@@ -163,7 +172,8 @@ export function planSwitch(
   const directories = [...untouched, ...toDirectories(rows)].sort((a, b) =>
     compareIds(a.name, b.name),
   );
-  const isLossy = operation.kind === "promote";
+  // Only a restore beside a responding owner is meant to undo the latest writes.
+  const isLossy = operation.kind === "promote" || operation.isOwnerSilent || operation.isOwnerOff;
   const markLoss = (copy: RetiredCopy): RetiredCopy =>
     isLossy && copy.nodeId === owner?.nodeId ? { ...copy, hasLostWrites: true } : copy;
   let set = takeTarget(before, operation.target?.id);
