@@ -25,11 +25,11 @@ import type { Service } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
+import { rebaseCopies, withCopyLabels } from "./rebase-copies.ts";
 import { EARLIER_CLUSTERS_MAX, rebaseSets, type SetRebaseContext } from "./rebase-sets.ts";
 import type { SnapshotPart, SnapshotRows } from "./snapshot.ts";
 import { concatBytes, decodeSnapshot, snapshotSlices } from "./snapshot.ts";
@@ -49,8 +49,9 @@ export function rebaseSnapshot(
   const moved = createAddressMapper(head.cluster.taskPool, plan.cluster.taskPool);
   if (moved === undefined) return malformed("the pools of addresses differ in size");
   const ctx = createContext(plan, { cluster: head.cluster, time: head.time, moved }, old);
-  const { sets, copies } = rebaseSets(ctx, old.volumeSets, rebaseVolumes(ctx, old.volumes));
-  const nodes = rebaseNodes(ctx, old.nodes);
+  const rebased = rebaseCopies(ctx, old.volumes, old.services);
+  const { sets, copies } = rebaseSets(ctx, old.volumeSets, rebased);
+  const nodes = rebaseNodes(ctx, old.nodes).map((node) => withCopyLabels(node, copies));
   // A retired copy goes with its node, as when that is removed.
   const kept = copies.filter(
     (copy) => !copy.isRetired || nodes.some(({ id }) => id === copy.nodeId),
@@ -243,10 +244,7 @@ function rebaseService({ moved, plan }: RebaseContext, service: Service): Servic
   };
 }
 
-/**
- * The old cluster may have made a run that was due since the backup. A late one would also start
- * before the volumes are back.
- */
+/** The old cluster may have made a run that was due since the backup. */
 function skipMissedRun(service: Service, wall: number): Service {
   const { job, spec } = service;
   const times = parseCron(getJobSchedule(spec.mode)?.cron ?? "");
@@ -282,14 +280,6 @@ function rebaseTask(ctx: RebaseContext, task: Task): Task {
 
 function pinnedTo({ replacements }: RebaseContext, { pinnedTo: old }: Pick<Task, "pinnedTo">) {
   return old === undefined ? {} : { pinnedTo: replacements.get(old) ?? old };
-}
-
-/** A new node that lacks the directory reports that, and the copy's tasks wait for a restore. */
-function rebaseVolumes(ctx: RebaseContext, old: readonly VolumeCopy[]): readonly VolumeCopy[] {
-  return old.map((copy) => {
-    const nodeId = ctx.replacements.get(copy.nodeId) ?? copy.nodeId;
-    return { ...copy, id: volumeCopyKey(copy.name, nodeId), nodeId };
-  });
 }
 
 function rebaseNetwork({ moved }: RebaseContext, network: OverlayNetwork): OverlayNetwork {

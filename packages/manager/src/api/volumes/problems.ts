@@ -6,6 +6,7 @@ import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { hasErrorCode, type Task, taskName } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import { listAwaitedCopies } from "../../leader/volumes/restore-waits.ts";
 import { getSlotServices, selectCopies } from "../../leader/volumes/select-copies.ts";
 import { findSetOfCopy } from "../../leader/volumes/sets/members.ts";
 import { nodeName } from "../../store/node-name.ts";
@@ -31,6 +32,32 @@ export function findVolumeProblem(
   wall?: number,
 ): Advice | undefined {
   if (!isActiveTask(task)) return undefined;
+  return describeAwaited(view, task) ?? describeSeparation(view, task, wall);
+}
+
+/** Copies that one remedy names. It names the next ones once these are forgotten. */
+const AWAITED_NAMED_MAX = 10;
+
+/** A global task waits for the copies of a restored cluster's old nodes. */
+function describeAwaited(view: ClusterView, task: Task): Advice | undefined {
+  const copies = listAwaitedCopies(view, task)
+    .filter(({ name, nodeId }) => !findSetOfCopy(view, name, nodeId)?.operation)
+    .slice(0, AWAITED_NAMED_MAX);
+  const [copy] = copies;
+  const node = task.pinnedTo && view.nodes.get(task.pinnedTo);
+  if (!copy || !node) return undefined;
+  const holders = [...new Set(copies.map((one) => getCopyNodeName(view, one)))].join(", ");
+  const restore = `--from ${referToNode(view, copy)} --node ${nodeName(node)} ${copy.name} FILE`;
+  const forget = copies.map((one) => forgetCommand(view, one)).join(" && ");
+  return {
+    problem: `${taskName(task)} waits for volume ${copy.name} of the old cluster's ${holders}`,
+    remedy:
+      `join the servers that have it, or skein volume restore ${restore}, ` +
+      `or start without that data: ${forget}`,
+  };
+}
+
+function describeSeparation(view: ClusterView, task: Task, wall?: number): Advice | undefined {
   const all =
     task.nodeId === undefined ? selectCopies(view, task).flat() : listOwnCopies(view, task);
   const copies = all.filter(({ name }) => !isBindName(name));

@@ -26,6 +26,7 @@ import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { explainHandoverWait } from "../orchestrator/handover.ts";
 import { VolumePlacer } from "../volumes/placement.ts";
+import { explainRestoreWait } from "../volumes/restore-waits.ts";
 import { explainSetHold } from "../volumes/sets/holds.ts";
 import { AwaitedNodes } from "./awaited-nodes.ts";
 import { explainDependencyWait } from "./dependencies.ts";
@@ -104,7 +105,9 @@ function holdForNodes(context: ControllerContext): Held {
   const waiting: PlacementExplanation[] = [];
   let again: StoreTime | undefined;
   for (const task of context.view.pendingTasks()) {
-    const hold = isSchedulable(task) ? explainSetHold(context.view, task) : undefined;
+    const hold = isSchedulable(task)
+      ? (explainSetHold(context.view, task) ?? explainRestoreWait(context.view, task))
+      : undefined;
     if (hold !== undefined) {
       waiting.push(...explained([task], hold));
       continue;

@@ -9,7 +9,7 @@ import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
-import { groupVolumeClaims } from "@skein/common/model/volume-claims";
+import { groupVolumeClaims, RESTORED_VOLUME_SLOT } from "@skein/common/model/volume-claims";
 import { nodeName } from "../node-name.ts";
 import type { ClusterView } from "../view.ts";
 import { listTaskData } from "./binds.ts";
@@ -37,6 +37,18 @@ export function isCopyInUse(view: ClusterView, { name, nodeId, isRetired }: Volu
   return view
     .tasksOfNode(nodeId)
     .some((task) => !isTerminal(task.status.state) && listTaskData(view, task).includes(name));
+}
+
+/** True for a global service's copy that a cluster's restore left without a node (J7). */
+export function isCopyAwaited(view: ClusterView, copy: VolumeCopy): boolean {
+  // The entry of an old node has no address.
+  const hasMachine = ({ nodeId }: VolumeCopy) => view.nodes.get(nodeId)?.description.address;
+  if (!copy.isMissing || !copy.slots.includes(RESTORED_VOLUME_SLOT) || hasMachine(copy))
+    return false;
+
+  // Its server may have joined again, while that entry is still listed.
+  const same = view.copiesOfVolume(copy.name).filter(({ identity }) => identity === copy.identity);
+  return copy.identity === undefined || !same.some(hasMachine);
 }
 
 export function getCopyNodeName(view: ClusterView, copy: VolumeCopy): string {

@@ -66,6 +66,10 @@ export function mayMountVolume({ spec, serviceName }: MountingTask, name: string
   return listNamedMounts(spec).some(({ source }) => mayExpandTo(source, serviceName, name));
 }
 
+export function doesServiceMount({ spec, id }: Service, name: string): boolean {
+  return mayMountVolume({ spec: spec.task, serviceName: spec.name, serviceId: id, slot: 0 }, name);
+}
+
 export function withServiceName(source: string, serviceName: string): string {
   return source.replaceAll(/\{\{ *\.Service\.Name *\}\}/g, () => serviceName);
 }

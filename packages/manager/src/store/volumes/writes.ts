@@ -191,15 +191,21 @@ export function writeVolumeLabels(draft: StoreDraft): void {
   for (const [nodeId, ids] of written) {
     const node = draft.nodes.get(nodeId);
     if (node === undefined) continue;
-    const claims = [...new Set([...ids, ...draft.view.volumesOfNode(nodeId).map(({ id }) => id)])]
+    const copies = [...new Set([...ids, ...draft.view.volumesOfNode(nodeId).map(({ id }) => id)])]
       .sort()
-      .flatMap((id) => draft.volumes.get(id) ?? [])
-      .filter(({ name }) => !isBindName(name))
-      .flatMap(({ name, slots }) => slots.map((slot) => ({ volume: name, slot })));
-    const labels = withVolumeClaims(node.spec.labels, claims.slice(0, VOLUME_CLAIMS_MAX));
+      .flatMap((id) => draft.volumes.get(id) ?? []);
+    const labels = withVolumeClaims(node.spec.labels, listVolumeClaims(copies));
     if (isDeepEqual(labels, node.spec.labels)) continue;
     draft.nodes.put({ ...node, spec: { ...node.spec, labels }, specIndex: draft.ctx.index });
   }
+}
+
+/** What the labels of a node with these copies show. */
+export function listVolumeClaims(copies: readonly VolumeCopy[]) {
+  return copies
+    .filter(({ name }) => !isBindName(name))
+    .flatMap(({ name, slots }) => slots.map((slot) => ({ volume: name, slot })))
+    .slice(0, VOLUME_CLAIMS_MAX);
 }
 
 /** Fills the table from the labels, and from the tasks, since jobs and global tasks left none. */

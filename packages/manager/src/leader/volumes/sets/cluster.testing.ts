@@ -31,7 +31,7 @@ export class SetCluster extends VolumeCluster {
     for (const name of ["w1", "w2", "w3"]) this.upgrade(name);
   }
 
-  upgrade(name: string): void {
+  upgrade(name: string, hostname = name): void {
     const { id, description, status } = this.node(name);
     const namespaces = ["mounts", "images", "leases", "volume-jobs"];
     const session = must(status.session, "a session");
@@ -39,7 +39,7 @@ export class SetCluster extends VolumeCluster {
       kind: "describe-node",
       nodeId: id,
       session,
-      description: { ...description, namespaces, hostKey: name },
+      description: { ...description, hostname, namespaces, hostKey: name },
     });
   }
   up(name: string): void {

@@ -10,7 +10,14 @@ import type { ClusterView } from "../../../store/view.ts";
 import { listTaskVolumes } from "../../../store/volumes/mounts.ts";
 import { findDependentMigration } from "../../orchestrator/migrations.ts";
 import { isSetLabeled } from "./coverage.ts";
-import { doesTaskUseSet, findSetOfCopy, listSetServices, listSetTasks } from "./members.ts";
+import {
+  doesTaskUseSet,
+  findSetOfCopy,
+  isCopyPresent,
+  listSetServices,
+  listSetTasks,
+  listSlotTasks,
+} from "./members.ts";
 import { toShortText } from "./rows.ts";
 
 /** Failed moves after which a drain stops the tasks, as it does without a standby. */
@@ -21,14 +28,31 @@ export function isSetLocked({ operation }: VolumeSet): boolean {
   return operation !== undefined && operation.phase !== "copying" && operation.phase !== "starting";
 }
 
+/** True until the switch of a restore, if the set has no copy before it. */
+export function isSetFetched({ operation, owner }: VolumeSet): boolean {
+  if (operation === undefined || ["installing", "starting"].includes(operation.phase)) return false;
+  return operation.rebuild !== undefined || owner === undefined;
+}
+
 /** A set without a copy also holds its tasks while it is fetched, or they would start empty. */
 export function isSetHolding(set: VolumeSet): boolean {
-  const isFetched = set.operation?.rebuild !== undefined || set.owner === undefined;
-  return isSetLocked(set) || (isFetched && set.operation?.phase === "copying");
+  return isSetLocked(set) || isSetFetched(set);
+}
+
+/**
+ * True for a set that a restored cluster has no node for, if another copy is back and no replica
+ * needs this one. That may last for ever, so it holds only the global tasks of new nodes.
+ */
+export function isSetSurplus(view: ClusterView, set: VolumeSet): boolean {
+  if (set.operation?.target !== undefined) return false;
+  const isBack = (name: string) =>
+    view.copiesOfVolume(name).some((one) => isCopyPresent(view, one));
+  return set.volumes.every(isBack) && listSlotTasks(view, set).every(({ pinnedTo }) => pinnedTo);
 }
 
 interface Summary {
   readonly holding: readonly VolumeSet[];
+  readonly restoring: readonly VolumeSet[];
   readonly revision: string;
 }
 
@@ -40,9 +64,14 @@ function summarize(view: ClusterView): Summary {
   if (known !== undefined) return known;
   const revision = sets.map((set) => {
     const { id, epoch, volumes, slots, standby, operation, drainFailures } = set;
-    return [id, epoch, volumes, slots, standby?.id, operation?.phase, drainFailures].join();
+    const { phase, target } = operation ?? {};
+    return [id, epoch, volumes, slots, standby?.id, phase, target?.id, drainFailures].join();
   });
-  const summary = { holding: sets.filter(isSetHolding), revision: revision.join(" ") };
+  const summary = {
+    holding: sets.filter(isSetHolding),
+    restoring: sets.filter(({ operation }) => operation?.kind === "restore"),
+    revision: revision.join(" "),
+  };
   summaries.set(sets, summary);
   return summary;
 }
@@ -59,14 +88,26 @@ export function describeOperation({ volumes, operation }: VolumeSet): string {
   return toShortText(`volume ${volumes.join(", ")} is being ${what}`);
 }
 
+export function describeSetHold(set: VolumeSet): string {
+  return toShortText(`waiting while ${describeOperation(set)}`);
+}
+
+export function listRestoringSets(view: ClusterView): readonly VolumeSet[] {
+  return summarize(view).restoring;
+}
+
+function listHoldingSets(view: ClusterView): readonly VolumeSet[] {
+  return summarize(view).holding.filter((set) => !isSetSurplus(view, set));
+}
+
 /** Why a pending task gets no node yet. */
 export function explainSetHold(view: ClusterView, task: Task): string | undefined {
-  const set = summarize(view).holding.find((one) => doesTaskUseSet(view, task, one));
-  return set && toShortText(`waiting while ${describeOperation(set)}`);
+  const set = listHoldingSets(view).find((one) => doesTaskUseSet(view, task, one));
+  return set && describeSetHold(set);
 }
 
 export function isServiceHeldBySet(view: ClusterView, service: Service): boolean {
-  return summarize(view).holding.some((set) => listSetServices(view, set).includes(service));
+  return listHoldingSets(view).some((set) => listSetServices(view, set).includes(service));
 }
 
 /** The sets that the task mounts on its node. */

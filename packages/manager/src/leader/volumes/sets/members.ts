@@ -12,8 +12,8 @@ import { type VolumeCopy, volumeCopyKey } from "@skein/common/model/volume";
 import type { VolumeDirectory, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
-import { getVolumeSlot, listOwnCopies } from "../../../store/volumes/copies.ts";
-import { listTaskVolumes, mayMountVolume } from "../../../store/volumes/mounts.ts";
+import { getVolumeSlot, isCopyAwaited, listOwnCopies } from "../../../store/volumes/copies.ts";
+import { doesServiceMount, listTaskVolumes } from "../../../store/volumes/mounts.ts";
 
 const indexes = new WeakMap<readonly VolumeSet[], ReadonlyMap<string, VolumeSet>>();
 
@@ -39,6 +39,12 @@ export function isCopyPresent(view: ClusterView, copy: VolumeCopy): boolean {
   if (copy.identity === undefined || !copy.hasData || copy.isMissing || copy.isRetired)
     return false;
   return view.nodes.get(copy.nodeId) !== undefined;
+}
+
+/** True for a global service's set that a cluster's restore left without a node. */
+export function isSetAwaited(view: ClusterView, set: VolumeSet): boolean {
+  const copies = listCopyKeys(set).flatMap((key) => view.volumes.get(key) ?? []);
+  return copies.some((copy) => isCopyAwaited(view, copy));
 }
 
 /** The copy that is this very directory, on whichever node has it. */
@@ -69,10 +75,6 @@ export function findSetFault(view: ClusterView, set: VolumeSet): string | undefi
 
 export function getSlotService(view: ClusterView, slot: string): Service | undefined {
   return view.serviceByName(slot.slice(0, Math.max(0, slot.lastIndexOf("."))));
-}
-
-export function doesServiceMount({ spec, id }: Service, name: string): boolean {
-  return mayMountVolume({ spec: spec.task, serviceName: spec.name, serviceId: id, slot: 0 }, name);
 }
 
 export function isGlobalService({ spec }: Service): boolean {

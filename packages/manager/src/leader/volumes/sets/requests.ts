@@ -18,7 +18,14 @@ import { findCaptureFault, findOwnerFault } from "./attempts.ts";
 import { findBackupSource, isSetLabeled, isSetScheduled } from "./coverage.ts";
 import { explainNoCoverage, findCopyGroup } from "./groups.ts";
 import { DRAIN_FAILURES_MAX, describeOperation } from "./holds.ts";
-import { findSetFault, findSetOfCopy, listCopyKeys, listSetServices } from "./members.ts";
+import {
+  findSetFault,
+  findSetOfCopy,
+  isGlobalService,
+  isSetAwaited,
+  listCopyKeys,
+  listSetServices,
+} from "./members.ts";
 import { buildSet } from "./membership.ts";
 import {
   createAttempts,
@@ -435,7 +442,11 @@ function checkTakeover(
     const remedy = `use a newer one, or first: skein volume move ${names[0]} ${target.nodeName}`;
     return refuse(`the snapshot lacks volume ${lacking}, which would stay behind; ${remedy}`);
   }
-  const immovable = explainImmovable(listSetServices(view, set));
+  // After a cluster's restore, the global task of a new node waits for just this.
+  const services = listSetServices(view, set).filter(
+    (service) => !isGlobalService(service) || !isSetAwaited(view, set),
+  );
+  const immovable = explainImmovable(services);
   return immovable === undefined ? undefined : refuse(immovable);
 }
 

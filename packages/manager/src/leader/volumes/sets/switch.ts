@@ -17,8 +17,9 @@ import type {
 import { isDeepEqual } from "../../../store/compare.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { createCopy } from "../../../store/volumes/copies.ts";
+import { doesServiceMount } from "../../../store/volumes/mounts.ts";
 import { toDirectories } from "./groups.ts";
-import { doesServiceMount, findSetOfCopy, getSlotService } from "./members.ts";
+import { findSetOfCopy, getSlotService } from "./members.ts";
 import {
   interruptJobs,
   isPlaceReady,

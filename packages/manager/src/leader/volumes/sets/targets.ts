@@ -16,7 +16,13 @@ import { findUnmetConstraint } from "../../scheduler/constraint.ts";
 import { explainNodeRejection } from "../../scheduler/explain-node.ts";
 import { buildPipeline } from "../../scheduler/pipeline.ts";
 import { PlacementTracker } from "../../scheduler/placement-tracker.ts";
-import { findSetOfCopy, isGlobalService, listSetServices, listSlotTasks } from "./members.ts";
+import {
+  findSetOfCopy,
+  isGlobalService,
+  isSetAwaited,
+  listSetServices,
+  listSlotTasks,
+} from "./members.ts";
 import { findNodeFault, patchRow, type SetContext, toPlace } from "./rows.ts";
 
 /** Why the set's tasks would not follow it to another node. */
@@ -42,6 +48,18 @@ export function explainUnmetConstraint(
   return undefined;
 }
 
+/**
+ * Of the sets that a cluster's restore has yet to place, one that was in use goes before that of a
+ * removed node. Then a node gets the set that had its name.
+ */
+function hasBetterClaim(view: ClusterView, other: VolumeSet, set: VolumeSet, node: Node): boolean {
+  const isUnplaced = ({ operation }: VolumeSet) => operation?.rebuild && !operation.target;
+  if (!isUnplaced(other) || !isUnplaced(set)) return false;
+  const rank = (one: VolumeSet): number =>
+    (isSetAwaited(view, one) ? 2 : 0) + (one.owner?.nodeName === nodeName(node) ? 1 : 0);
+  return rank(other) > rank(set);
+}
+
 /** Why the node's own copies of these volumes cannot make way. */
 export function explainOccupied(
   view: ClusterView,
@@ -58,7 +76,9 @@ export function explainOccupied(
       (other) =>
         other.volumes.includes(name) &&
         other.operation !== undefined &&
-        (other === holder || other.operation.target?.nodeId === node.id),
+        (other === holder ||
+          other.operation.target?.nodeId === node.id ||
+          hasBetterClaim(view, other, set, node)),
     );
     if (rival) return `${has}, or is about to get one`;
     const replaced = holder && patchRow(holder, { owner: undefined });
