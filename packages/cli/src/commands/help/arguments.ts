@@ -20,7 +20,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   "service=replicas": "Service and its new number of replicas, such as web=5",
   "service|stack": "Service or stack name",
   stack: "Stack name",
-  task: "Task such as web.1, or a service to use its first running task",
+  task: "Task such as web.1, or a service to use a task that can answer",
   "task|service|node": "Name or ID of a task, service or node",
   url: "URL to request",
   volume: "Volume name",

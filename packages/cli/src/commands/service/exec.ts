@@ -1,21 +1,25 @@
 /** `skein exec`: runs a program in a task's directory and environment. */
 import type { Socket } from "node:net";
 import { containerId } from "@skein/common/api/container";
+import type { ApiTask } from "@skein/common/api/objects";
 import type { TaskId } from "@skein/common/ids";
 import type { ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
-import { compareNames } from "../../output/order.ts";
 import type { SkeinCommand } from "../shared/command.ts";
+import { pickRunningTasks } from "../shared/pick-task.ts";
 import {
   callRoute,
   connectApi,
   getServiceName,
-  getTaskSlot,
   listTasks,
   toCommandError,
 } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags } from "../shared/target.ts";
+
+const CREATE_EXEC = "POST /containers/{id}/exec";
+/** How long a task's node may take to answer, while a task on another node is left to try. */
+const NODE_ANSWER_MS = 3000;
 
 interface ExecFlags extends GlobalFlags {
   readonly interactive?: boolean;
@@ -41,8 +45,10 @@ async function exec(task: string, args: readonly string[], flags: ExecFlags): Pr
   const attached = { AttachStdin: true, AttachStdout: true, AttachStderr: true };
   const size = Tty ? { ConsoleSize: [stdout.rows, stdout.columns] } : {};
   const body = { ...attached, ...size, Tty, Cmd: args };
-  const target = await resolveTarget(api, task, what);
-  const { Id: id } = await callRoute(api, "POST /containers/{id}/exec", what, { id: target, body });
+  const tasks = await listServiceTasks(api, task, what);
+  const id = tasks
+    ? await createInTasks(api, tasks, { name: task, body, what })
+    : (await callRoute(api, CREATE_EXEC, what, { id: task, body })).Id;
   const opened = await api.connect(`/exec/${id}/start`, { Detach: false, Tty, ...size });
   if (!opened.ok) throw toCommandError(opened.error, what);
   if (Tty) stdin.setRawMode(true);
@@ -57,25 +63,44 @@ async function exec(task: string, args: readonly string[], flags: ExecFlags): Pr
   process.exitCode = ended.ExitCode ?? 0;
 }
 
-/**
- * Maps a service's name to its first running task, on a ready node if there is one. Any other name
- * is returned unchanged.
- */
-async function resolveTarget(api: ApiClient, name: string, what: string): Promise<string> {
+/** Returns the tasks to try for a service's name, and undefined for any other name. */
+async function listServiceTasks(
+  api: ApiClient,
+  name: string,
+  what: string,
+): Promise<readonly ApiTask[] | undefined> {
   const service = await tryCallRoute(api, "GET /services/{id}", { id: name });
-  if (!service.ok || getServiceName(service.value) !== name) return name;
+  if (!service.ok || getServiceName(service.value) !== name) return undefined;
   // A standalone container with exactly this name takes precedence.
   const path = `/containers/${encodeURIComponent(name)}/json`;
   const container = await api.call({ method: "GET", path });
-  if (container.ok && textAt(container.value, "Name") === `/${name}`) return name;
-  const running = (await listTasks(api, [`service=${service.value.ID}`], what))
-    .filter((task) => task.Status.State === "running" && task.DesiredState !== "shutdown")
-    .sort((a, b) => compareNames(getTaskSlot(a), getTaskSlot(b)));
-  // A task that waits with its volume on a lost node keeps its last state, "running".
-  const nodes = await callRoute(api, "GET /nodes", what);
-  const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
-  const first = running.find(({ NodeID = "" }) => ready.has(NodeID)) ?? running[0];
-  if (first !== undefined) return containerId(first.ID as TaskId);
+  if (container.ok && textAt(container.value, "Name") === `/${name}`) return undefined;
+  const tasks = await listTasks(api, [`service=${service.value.ID}`], what);
+  return pickRunningTasks(tasks, await callRoute(api, "GET /nodes", what));
+}
+
+/**
+ * Returns the exec's id. A dead node is listed as ready for some seconds, so the tasks are tried in
+ * turn. That is safe, because an exec runs nothing until it is started.
+ */
+export async function createInTasks(
+  api: ApiClient,
+  candidates: readonly ApiTask[],
+  { name, body, what }: { readonly name: string; readonly body: object; readonly what: string },
+): Promise<string> {
+  let tasks = candidates;
+  for (let [task] = tasks; task !== undefined; [task] = tasks) {
+    const { ID, NodeID } = task;
+    const elsewhere = tasks.filter((other) => other.NodeID !== NodeID);
+    const limit = elsewhere.length > 0 && { signal: AbortSignal.timeout(NODE_ANSWER_MS) };
+    const id = containerId(ID as TaskId);
+    const created = await tryCallRoute(api, CREATE_EXEC, { id, body, ...limit });
+    if (created.ok) return created.value.Id;
+
+    // The task is gone, has ended or is paused. Any other failure holds for its whole node.
+    tasks = [404, 409].includes(created.error.status) ? tasks.slice(1) : elsewhere;
+    if (tasks.length === 0) throw toCommandError(created.error, what);
+  }
   throw new CommandError(`Cannot ${what}: the service has no running task\nRun: skein ps ${name}`);
 }
 

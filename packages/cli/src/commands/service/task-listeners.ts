@@ -4,7 +4,7 @@
  */
 import { accessSync, constants } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import type { ApiService, ApiTask } from "@skein/common/api/objects";
+import type { ApiService } from "@skein/common/api/objects";
 import { SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import { parseTcpTable, type TcpEndpoint, type TcpRow } from "@skein/common/proc-net";
 import { listGroupProcesses, type ProcessStat } from "@skein/common/proc-stat";
@@ -15,6 +15,7 @@ import { listSocketInodes } from "@skein/common/system/process/socket-owner";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
+import { hasStarted } from "../shared/pick-task.ts";
 import { buildFilterQuery } from "../shared/requests.ts";
 import { sharesNodeNetwork } from "./advice.ts";
 
@@ -127,10 +128,6 @@ export function classifyListener(
     : !isLoopback;
   const isReachable = isTaskAddress || isOnAllAddresses({ address, port });
   return { address, port, kind: isReachable ? "server" : "private" };
-}
-
-function hasStarted({ Status: { State, ContainerStatus } }: ApiTask): boolean {
-  return (State === "starting" || State === "running") && (ContainerStatus?.PID ?? 0) > 0;
 }
 
 /** Without the `machine`'s listeners, the task has a network and all its sockets to itself. */
