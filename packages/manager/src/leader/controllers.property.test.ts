@@ -2,6 +2,7 @@
  * Checks two properties from random states. No controller repeats a decision once it is applied,
  * and together the controllers bring the cluster to the state that the services ask for.
  */
+import type { TaskId } from "@skein/common/ids";
 import type { UpdateConfig } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import type { TaskStatus } from "@skein/common/model/task";
@@ -12,9 +13,10 @@ import { hasFallbackRecovered } from "../store/fallback.ts";
 import { findStoreViolations } from "../store/invariants.ts";
 import { controllers } from "./controllers.ts";
 import { listRoutes } from "./dispatcher/routes.ts";
+import { restartTasks } from "./orchestrator/restart.ts";
 import type { RestartCondition } from "./orchestrator/restart-policy.ts";
-import { canReplacePredecessor } from "./orchestrator/slot-state.ts";
-import { SmallCluster } from "./orchestrator/small-cluster.testing.ts";
+import { canReplacePredecessor, isTaskLive, isUnhealthy } from "./orchestrator/slot-state.ts";
+import { SmallCluster, taskSpec } from "./orchestrator/small-cluster.testing.ts";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 80, mode: "host" } as const;
 
@@ -188,7 +190,70 @@ function passAllDeadlines(cluster: SmallCluster): void {
   expect.fail("deadlines without end");
 }
 
+/** Runs the restart supervisor, and checks O27 against the test's own record of its stops. */
+function checkMemberStops(cluster: SmallCluster, stops: Map<TaskId, number>): void {
+  const before = cluster.view.tasks.list();
+  cluster.run(restartTasks);
+  for (const task of before) {
+    const isStopped =
+      task.desired === "running" && cluster.view.tasks.get(task.id)?.desired !== "running";
+    const node = task.nodeId && cluster.view.nodes.get(task.nodeId);
+    const isForCheck = isUnhealthy(task) && node?.status.state === "ready";
+    if (!isStopped || !isForCheck || task.serviceName !== "db") continue;
+    for (const [id, at] of stops) {
+      const { slot = 0, nodeId, generation = 0 } = cluster.view.tasks.get(id) ?? {};
+      if (!nodeId || cluster.view.nodes.get(nodeId)?.status.state === "down") continue;
+      const isBack = cluster
+        .tasks("db")
+        .some(
+          (it) => it.slot === slot && it.generation > generation && it.runningSince !== undefined,
+        );
+      expect(isBack || cluster.now - at >= 60_000, `${task.id} stops after ${id}`).to.equal(true);
+    }
+    stops.set(task.id, cluster.now);
+  }
+}
+
 describe("controllers (property)", () => {
+  it("restart unhealthy members one at a time, and all of them in the end (O27)", () => {
+    const faults = acts.filter(({ kind }) =>
+      ["down", "join", "report", "pass", "oblige"].includes(kind),
+    );
+    const checks = fc.record({
+      kind: fc.constant("check" as const),
+      task: fc.nat(9),
+      passes: fc.nat(4).map((n) => n === 0),
+    });
+    const scripts = fc.array(fc.oneof(faults, checks), { minLength: 10, maxLength: 40 });
+    fc.assert(
+      fc.property(fc.boolean(), scripts, (isGlobal, script) => {
+        const cluster = new SmallCluster(100);
+        for (const name of ["n0", "n1", "n2"]) cluster.join(name);
+        const mounts = [
+          { kind: "volume", source: "data", target: "/data", readOnly: false } as const,
+        ];
+        const task = { process: { ...taskSpec().process, mounts }, maxReplicasPerNode: 1 };
+        cluster.create("db", { replicas: 3, task, ...(isGlobal && { mode: { kind: "global" } }) });
+        cluster.converge();
+        const stops = new Map<TaskId, number>();
+        for (const act of script) {
+          perform(cluster, act);
+          checkMemberStops(cluster, stops);
+          expect(
+            cluster.decide(restartTasks).commands.filter(({ kind }) => kind === "set-desired"),
+          ).to.deep.equal([]);
+          cluster.settleWithout("restart");
+        }
+        passAllDeadlines(cluster);
+        const left = cluster
+          .tasks("db")
+          .filter((it) => isUnhealthy(it) && isTaskLive(cluster.view, it));
+        expect(left).to.deep.equal([]);
+      }),
+      { numRuns: 60 },
+    );
+  });
+
   it("decide nothing twice, and keep a task in every slot", () => {
     fc.assert(
       fc.property(settings, fc.array(acts, { maxLength: 40 }), (chosen, script) => {

@@ -25,7 +25,7 @@ export interface ControllerContext {
   readonly view: ClusterView;
   /** The cluster's clock: the last committed command's time plus the time elapsed since. */
   readonly now: StoreTime;
-  /** The leader's wall clock. Only schedules may use it, because it can jump. */
+  /** The leader's wall clock. It can jump, so a deadline uses `now` wherever it can. */
   readonly wall: number;
   /** Fresh ids for new tasks. */
   readonly newId: () => string;

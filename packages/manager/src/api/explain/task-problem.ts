@@ -3,9 +3,10 @@ import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import { getJobNodeDeadline } from "../../leader/orchestrator/job-policy.ts";
+import { isMember } from "../../leader/orchestrator/member-restarts.ts";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { decideSlot, getRejectedRetryTime } from "../../leader/orchestrator/slot-decision.ts";
-import { isServing, type SlotState } from "../../leader/orchestrator/slot-state.ts";
+import { isServing, isUnhealthy, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { findReplacementHoldDeadline } from "../../store/outage.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { formatShortDuration } from "./traffic.ts";
@@ -25,7 +26,11 @@ export function describeSlotProblem(
   const { state, error, message } = task.status;
   const retry = describeRejectionRetry(view, at, now);
   if (retry !== undefined) return `${name} ${retry}: ${error ?? message}`;
-  if (state === "running") return `${name} runs, but ${describeNotServing(task)}`;
+  if (state === "running") {
+    const turn =
+      isUnhealthy(task) && isMember(task) ? "; replicas with volumes restart in turn" : "";
+    return `${name} runs, but ${describeNotServing(task)}${turn}`;
+  }
   if (isTerminal(state) && task.desired === "running") {
     if (state === "complete") return undefined;
     const verb = state === "failed" ? "failed" : "stopped";

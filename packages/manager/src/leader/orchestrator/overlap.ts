@@ -6,8 +6,8 @@ import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
 import { isTiedByBind } from "../../store/volumes/copies.ts";
-import { hasNamedVolume } from "../../store/volumes/mounts.ts";
 import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
+import { isMember } from "./member-restarts.ts";
 
 /** A drain, a broken constraint and a rebalance are each a `move`. */
 export function mayOverlap(view: ClusterView, task: Task, cause: "move" | "unhealthy"): boolean {
@@ -17,7 +17,7 @@ export function mayOverlap(view: ClusterView, task: Task, cause: "move" | "unhea
   if (isSingleton(task.spec) || isSingleton(spec.task) || statesStopFirst(spec)) return false;
 
   // The replacement of an unhealthy task may get the same node, and so the same volume.
-  if (cause === "unhealthy") return !hasNamedVolume(task.spec);
+  if (cause === "unhealthy") return !isMember(task);
   return !isPinnedToVolumes(spec) && !isTiedByBind(view, task);
 }
 

@@ -6,8 +6,8 @@
  *        was orphaned because its node was removed or down for too long. Deletion frees the task's
  *        address and ports, so an earlier deletion could assign them twice.
  *   O13. A service's row is deleted after its last task and slot.
- *   O14. History is kept while a decision depends on it: restart attempts, and the failures of a
- *        running update.
+ *   O14. History is kept while a decision depends on it: restart attempts, the failures of a
+ *        running update, and the end of a member that is restarting.
  */
 import type { TaskId } from "@skein/common/ids";
 import { getMaxAttempts } from "@skein/common/model/restart-backoff";
@@ -21,8 +21,9 @@ import { batchCommands } from "../../store/in-batches.ts";
 import type { ClusterView } from "../../store/view.ts";
 import type { SetDesiredStateItem } from "./fill-item.ts";
 import { getDefaultRetries } from "./job-policy.ts";
+import { findRestartingMember } from "./member-restarts.ts";
 import { hasExitedOnItsOwn, hasSpecVersionRun } from "./restart-policy.ts";
-import { earlierDeadline, groupPreviousTasks, isTaskWanted } from "./slot-state.ts";
+import { earlierDeadline, groupPreviousTasks, isTaskWanted, listSlotStates } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 
 /** Tasks of a node that is down for this long are marked orphaned (Swarm's value). */
@@ -130,7 +131,10 @@ function clearService(
  */
 function findExcessHistory(view: ClusterView, service: Service): readonly TaskId[] {
   const limit = Math.max(0, (view.cluster?.taskHistoryLimit ?? 0) - 1);
-  return listSpareHistory(view, service, limit).flatMap((tasks) => tasks.map(({ id }) => id));
+  const spare = listSpareHistory(view, service, limit).flat();
+  if (spare.length === 0) return [];
+  const restarting = new Set(listSlotStates(view, service).map(findRestartingMember));
+  return spare.filter((task) => !restarting.has(task)).map(({ id }) => id);
 }
 
 /** For each slot, the ended tasks before the newest `keep` that no decision needs (O14). */

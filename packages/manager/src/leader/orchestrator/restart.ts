@@ -26,6 +26,7 @@ import { isStoppedLocally, LOCAL_STOP_REASON } from "../scheduler/local-stop.ts"
 import { findPreOutageTask } from "./fallback.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
+import { findMemberTurn, type MemberTurn } from "./member-restarts.ts";
 import { findMigrationPollTime } from "./migrations.ts";
 import type { SlotDecision } from "./slot-decision.ts";
 import { decideSlot, getNodeWaitDeadline, getRejectedRetryTime } from "./slot-decision.ts";
@@ -53,7 +54,9 @@ function decideService(context: ControllerContext, service: Service): Controller
   const items: FillSlotItem[] = [];
   const limits = new SuspicionLimits(context, service);
   let { again } = findMigrationPollTime(view, service, now);
-  for (const state of listSlotStates(view, service)) {
+  const states = listSlotStates(view, service);
+  let turn: MemberTurn | undefined;
+  for (const state of states) {
     const decision = decideSlot(view, state, now);
     if (decision.kind === "keep") continue;
     const wait =
@@ -63,6 +66,11 @@ function decideService(context: ControllerContext, service: Service): Controller
     if (wait !== undefined && wait > now) {
       again = earlierDeadline(again, wait);
       continue;
+    }
+    if (decision.kind === "stop" && decision.inTurn) {
+      turn ??= findMemberTurn(context, states);
+      again = earlierDeadline(again, turn.waitsUntil);
+      if (turn.task !== state.task) continue;
     }
     if (!limits.admit(state, decision)) {
       again = earlierDeadline(again, findReplacementHoldDeadline(view, state.task?.nodeId, now));

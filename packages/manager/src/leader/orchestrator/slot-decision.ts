@@ -11,6 +11,7 @@ import { listOwnCopies } from "../../store/volumes/copies.ts";
 import { getDownNodeWaitMs, isPinnedToVolumes } from "../../store/volumes/policy.ts";
 import { findMovingSet } from "../volumes/sets/holds.ts";
 import { getDefaultRetries, getJobNodeDeadline } from "./job-policy.ts";
+import { isMember } from "./member-restarts.ts";
 import { findDrainMigration } from "./migrations.ts";
 import { mayOverlap } from "./overlap.ts";
 import {
@@ -27,9 +28,15 @@ export type SlotDecision =
   | { readonly kind: "keep" }
   /**
    * The task is stopped, and its restart policy then decides on a replacement. With `suspicion`,
-   * there will be none, and the number of such stops is limited (unhealthy.ts).
+   * there will be none, and the number of such stops is limited (unhealthy.ts). With `inTurn`, the
+   * stop waits while another member restarts (member-restarts.ts).
    */
-  | { readonly kind: "stop"; readonly reason: string; readonly suspicion?: "unhealthy" }
+  | {
+      readonly kind: "stop";
+      readonly reason: string;
+      readonly suspicion?: "unhealthy";
+      readonly inTurn?: true;
+    }
   /**
    * `retry` is absent if nothing failed, and the replacement then starts at once. With
    * `startFirst`, the task serves until its replacement does, within a deadline. With `suspicion`,
@@ -106,12 +113,12 @@ function decideByNode(view: ClusterView, task: Task, now: StoreTime): SlotDecisi
 
 function decideUnhealthy(view: ClusterView, task: Task): SlotDecision {
   const reason = task.status.error ?? "unhealthy";
+  const restarts = getRestartCondition(task) !== "none";
+  if (isMember(task)) {
+    return { kind: "stop", reason, inTurn: true, ...(!restarts && { suspicion: "unhealthy" }) };
+  }
   if (stopsWhenUnhealthy(view, task)) return { kind: "stop", reason };
-  return {
-    kind: getRestartCondition(task) === "none" ? "stop" : "replace",
-    reason,
-    suspicion: "unhealthy",
-  };
+  return { kind: restarts ? "replace" : "stop", reason, suspicion: "unhealthy" };
 }
 
 /** The earliest time at which the replacement of a rejected task is created (O4). */

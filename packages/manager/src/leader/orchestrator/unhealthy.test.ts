@@ -1,6 +1,6 @@
 import type { Task } from "@skein/common/model/task";
 import { expect } from "chai";
-import { type ServiceShape, SmallCluster, taskSpec } from "./small-cluster.testing.ts";
+import { type ServiceShape, SmallCluster } from "./small-cluster.testing.ts";
 
 const ERROR = "unhealthy: 3 checks failed in a row: no database";
 const UPDATE = { parallelism: 1, delayMs: 0, monitorMs: 5000, maxFailureRatioMilli: 0 };
@@ -92,18 +92,8 @@ describe("an unhealthy task", () => {
     });
   }
 
-  const volume = {
-    kind: "volume",
-    source: "data{{.Task.Slot}}",
-    target: "/data",
-    readOnly: false,
-  } as const;
   const stoppedFirst: Record<string, [number, ServiceShape]> = {
     "a single replica": [1, {}],
-    "a service with a volume": [
-      2,
-      { task: { process: { ...taskSpec().process, mounts: [volume] } } },
-    ],
     "a stop-first service": [
       2,
       { update: { ...UPDATE, failureAction: "pause", order: "stop-first" } },

@@ -7,7 +7,8 @@
  *   O19. While most replicas are unhealthy, a replacement is tried in one more slot only if none is
  *        being tried.
  *   O20. An unhealthy replica is stopped without a healthy replacement only if at least half of the
- *        replicas keep running.
+ *        replicas keep running, unless it is stopped first and then restarted. Replicas with
+ *        volumes take turns at that (member-restarts.ts).
  */
 import type { Task } from "@skein/common/model/task";
 import { isFallbackTask } from "../../store/fallback.ts";
