@@ -24,6 +24,8 @@ export const explainResponseSchema = v.object({
   /** How many of a service's tasks are in rotation, that is, receive traffic. */
   serving: v.exactOptional(v.number()),
   problems: v.exactOptional(v.array(clusterProblemSchema)),
+  /** Names a task that has been starting for a minute, with its health check's last output. */
+  slowStart: v.exactOptional(v.string()),
   job: v.exactOptional(jobSummarySchema),
   /** Only for a service, like `specDigests`. */
   rollout: v.exactOptional(rolloutSchema),

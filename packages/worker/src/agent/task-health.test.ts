@@ -87,6 +87,18 @@ describe("a task with a health check", () => {
     expect(play.task.status()).to.include({ state: "running" }).and.not.have.property("output");
   });
 
+  it("reports an output that never repeats only once a minute in a long start", () => {
+    const play = new Play();
+    const outputs = new Set<string | undefined>();
+    for (play.now = 1000; play.now < 300_000; play.now += 500) {
+      const output = `${play.now / 1000}`;
+      const result = { healthy: false, skipped: true, output } as const;
+      play.task.engine({ kind: "checked", taskId: T1, ...result }, play.ctx());
+      outputs.add(play.task.status().output);
+    }
+    expect([...outputs].join(" ")).to.equal("1 6 16 36 76 136 196 256");
+  });
+
   it("leaves the rotation, is stopped, and has failed with the check's words", () => {
     const play = new Play();
     play.check(true);

@@ -59,8 +59,9 @@ const DRAIN_DELAY_MS = 500;
 
 /** A starting task reports its check's output after this long: most pass before that. */
 const HEALTH_OUTPUT_DELAY_MS = 1000;
-/** Shortest time between two such reports. Each is a write, and the output may never repeat. */
-const HEALTH_OUTPUT_INTERVAL_MS = 5000;
+/** Each such report is a write, and the output may never repeat. The pause between them doubles. */
+const HEALTH_OUTPUT_PAUSE_MS_MIN = 5000;
+const HEALTH_OUTPUT_PAUSE_MS_MAX = 60_000;
 
 /** What a task needs from the step it is advanced in. */
 export interface TaskContext extends AgentContext {
@@ -110,6 +111,7 @@ export class AgentTask {
   private isAdopted = false;
   private health: HealthMonitor | undefined;
   private reportsOutputAt: Instant | undefined;
+  private outputPauseMs = HEALTH_OUTPUT_PAUSE_MS_MIN;
 
   constructor(taskId: TaskId, wall: WallTime) {
     this.taskId = taskId;
@@ -398,7 +400,8 @@ export class AgentTask {
 
   private reportOutput(output: string, now: Instant): void {
     if (output === this.latest.output || now < (this.reportsOutputAt ?? now)) return;
-    this.reportsOutputAt = later(now, HEALTH_OUTPUT_INTERVAL_MS);
+    this.reportsOutputAt = later(now, this.outputPauseMs);
+    this.outputPauseMs = Math.min(2 * this.outputPauseMs, HEALTH_OUTPUT_PAUSE_MS_MAX);
     this.amend({ output });
   }
 

@@ -37,6 +37,15 @@ describe("reasons to wait", () => {
     expect(lines).to.deep.equal(["web: waiting for db to be healthy (0 of 1)"]);
   });
 
+  it("include a slow start at once, and a new output of its check once a minute", () => {
+    const reasons = new WaitReasons("web");
+    const polls = { 0: undefined, 1: "a", 60000: "b", 60001: "c", 200000: "c", 200001: "d" };
+    const lines = Object.entries(polls).flatMap(([now, text]) =>
+      reasons.checkSlowStart(Number(now), text),
+    );
+    expect(lines).to.deep.equal(["web: a", "web: c", "web: d"]);
+  });
+
   it("are printed once each, and five at most", () => {
     const reasons = new WaitReasons("web");
     const lines = ["web: a", "  Remedy: skein explain web"];

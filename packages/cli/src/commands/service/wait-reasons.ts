@@ -9,6 +9,8 @@ import type { ClusterProblem } from "@skein/common/api/status-response";
 const REASON_DELAY_MS = 3000;
 /** The most reasons that one wait prints. They contain counts, which may keep changing. */
 const REASONS_MAX = 5;
+/** A health check's output may differ at every run, so a new one is printed at most this often. */
+const SLOW_START_PAUSE_MS = 60_000;
 /** For these causes the service lists a problem, which has a remedy. */
 const REMEDIED = ["no-node", "limits-unsupported", "majority"];
 /** These waits are part of an ordinary rollout, so they need no remedy. */
@@ -18,6 +20,7 @@ export class WaitReasons {
   readonly #name: string;
   readonly #printed = new Set<string>();
   #since: number | undefined;
+  #slowStart: { readonly text: string; readonly at: number } | undefined;
 
   constructor(name: string) {
     this.#name = name;
@@ -34,6 +37,15 @@ export class WaitReasons {
     if (now - (this.#since ?? now) < REASON_DELAY_MS) return [];
     this.#since = now;
     return this.describe(isAwaited ? [{ problem: reason }] : problems);
+  }
+
+  /** Like `check`, for the `slowStart` of the service's explanation. */
+  checkSlowStart(now: number, text: string | undefined): readonly string[] {
+    const last = this.#slowStart;
+    if (text === undefined || text === last?.text) return [];
+    if (last !== undefined && now - last.at < SLOW_START_PAUSE_MS) return [];
+    this.#slowStart = { text, at: now };
+    return [`${this.#name}: ${text}`];
   }
 
   /** Returns the lines for the first problem that is new, and its remedy. */

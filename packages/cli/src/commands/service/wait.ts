@@ -112,7 +112,9 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
           `Cannot wait for service ${name}: ${reason}\n${GOES_ON} Run: skein explain ${name}`,
         );
       }
-      printNotices(progress, reasons.check(now, rollout, explained.problems));
+      const problems = explained.problems?.filter(({ problem }) => problem !== explained.slowStart);
+      printNotices(progress, reasons.check(now, rollout, problems));
+      printNotices(progress, reasons.checkSlowStart(now, explained.slowStart));
       printNotices(progress, portHint.check(now, rollout.cause === "not-serving"));
       progress.update(`${name}: ${line}`);
       await sleep(POLL_MS);

@@ -5,6 +5,7 @@ import { ok, type Result } from "@skein/common/result";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { isUnavailable, UNREACHABLE_MS_MAX } from "../service/wait.ts";
+import { WaitReasons } from "../service/wait-reasons.ts";
 import { printNotice } from "../shared/target.ts";
 import { decidePatience, findRevision, type Patience, type RolloutsEnd } from "./outcome-watch.ts";
 
@@ -42,6 +43,7 @@ export async function waitForOutcome(
   let last: PolledStack | undefined;
   let readAt = startedAt;
   let shown: string | undefined;
+  const reasons = new Map<string, WaitReasons>();
 
   for (;;) {
     const read = await tryCallRoute(api, "GET /skein/v1/stacks/{id}", { id: stack });
@@ -67,7 +69,23 @@ export async function waitForOutcome(
     const notice = last && describeWait(last, revision, end, now - startedAt);
     if (!quiet && notice !== undefined && notice !== shown) printNotice(notice);
     shown = notice;
+    if (last && notice !== undefined) await printSlowStarts(wait, last.state, reasons);
     await sleep(Math.min(Math.max((now - startedAt) / 10, POLL_MS_MIN), POLL_MS_MAX));
+  }
+}
+
+/** Nothing else watches the services that an automatic rollback takes back. */
+async function printSlowStarts(
+  { api, revision }: OutcomeWait,
+  state: StackResponse,
+  reasons: Map<string, WaitReasons>,
+): Promise<void> {
+  for (const { service: id, action } of findRevision(state, revision)?.Failure?.undo ?? []) {
+    if (action !== "returned") continue;
+    const read = await tryCallRoute(api, "GET /skein/v1/explain/{name}", { id, once: true });
+    const own = reasons.get(id) ?? new WaitReasons(id);
+    reasons.set(id, own);
+    if (read.ok) own.checkSlowStart(performance.now(), read.value.slowStart).forEach(printNotice);
   }
 }
 

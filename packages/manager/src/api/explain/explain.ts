@@ -45,6 +45,7 @@ import { explainDeployment } from "../status/deployment-problems.ts";
 import { describeJob } from "../status/job-summary.ts";
 import { findRequestProblems } from "../status/request-problems.ts";
 import { describeUpdateStatus, findServiceProblems } from "../status/service-problems.ts";
+import { findSlowStart } from "../status/slow-starts.ts";
 import { explainMissingTasks } from "../status/unavailable-nodes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
 import { describeTaskRecoveries } from "../volumes/set-status/recovery.ts";
@@ -223,6 +224,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
   const missing = explainMissingTasks(view, service);
   const held = describeHeldChange(view, service);
   const waiting = states.find(({ task }) => task?.status.state === "pending")?.task;
+  const slowStart = findSlowStart(view, service, now)?.text;
   return {
     kind: "service",
     id: service.id,
@@ -254,6 +256,7 @@ function explainService(context: ExplainContext, service: Service): ExplainRespo
     ...(waiting === undefined ? {} : { nodes: explainNodeEligibility(view, waiting, now) }),
     serving: states.filter(({ task }) => task !== undefined && isServing(task)).length,
     problems: [...findServiceProblems(view, service, now, context.wall), ...missing],
+    ...(slowStart && { slowStart }),
     ...describeJob(view, service, context.wall),
     rollout: getRollout(view, service, now),
     specDigests: listSpecDigests(service),

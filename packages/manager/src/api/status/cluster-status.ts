@@ -27,6 +27,7 @@ import { type ExpiryReport, withExpiryProblems } from "./expiry-problems.ts";
 import { describeJob } from "./job-summary.ts";
 import { buildNodeMessages } from "./node-message.ts";
 import { findClusterProblems, type RaftSummary } from "./problems.ts";
+import { findSlowStart } from "./slow-starts.ts";
 
 const PUBLISH_NOTE = {
   note: "published ports listen only on each node's advertised address",
@@ -69,6 +70,11 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     setting === undefined;
   const problems = listClusterProblems(input);
   const worst = new Map(problems.toReversed().map(({ object, kind }) => [object, kind]));
+  // Without a leader, no report is stored, and the task may be running by now.
+  const starts = (raft.leader === undefined ? [] : services).flatMap((service) => {
+    const slow = findSlowStart(view, service, now);
+    return slow?.isOverdue === false ? { note: slow.text, remedy: `Run: ${slow.remedy}` } : [];
+  });
   return {
     cluster: { id, name, plane, publishAddresses },
     answeredBy: { id: config.nodeId, name: config.name, role: raft.role },
@@ -94,7 +100,7 @@ export function buildClusterStatus(input: ClusterStatusInput): ManagerStatusResp
     }),
     missingBundles: input.missingBundles,
     problems: problems.slice(0, STATUS_PROBLEMS_MAX),
-    notes: isUnset ? [PUBLISH_NOTE] : [],
+    notes: [...(isUnset ? [PUBLISH_NOTE] : []), ...starts.slice(0, STATUS_PROBLEMS_MAX)],
   };
 }
 

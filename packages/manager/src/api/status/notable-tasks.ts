@@ -12,6 +12,6 @@ export const listNotableTasks = cacheByService((view, { id }): readonly Task[] =
 
 function isNotable({ status, spec }: Task): boolean {
   const { state, error, warning, listens = [] } = status;
-  if (state === "failed" || error !== undefined || warning !== undefined) return true;
+  if (state === "failed" || state === "starting" || (error ?? warning) !== undefined) return true;
   return spec.process.mounts !== undefined || listens.length >= TASK_LISTEN_PORTS_MAX;
 }

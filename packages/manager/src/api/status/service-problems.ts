@@ -1,6 +1,6 @@
 /**
  * Finds a service's problems, each with a remedy: a paused update, and tasks that keep failing,
- * were rejected, find no node or listen on the wrong address.
+ * were rejected, find no node, do not start or listen on the wrong address.
  */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
@@ -37,6 +37,7 @@ import { describeHeldChange } from "../held-changes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
 import { adaptRemedy } from "./deployment-problems.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
+import { findSlowStart } from "./slow-starts.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 
 type Advice = Omit<ClusterProblem, "object" | "kind" | "subject" | "severity">;
@@ -63,6 +64,7 @@ export function findServiceProblems(
     ...findHeldIssue(view, service),
     ...findUpdateIssue(view, service),
     ...mergeByRemedy(found),
+    ...findStartIssue(view, service, now),
   ].map((issue) =>
     issue.remedy === explainCommand(name) ? addUnavailableNodes(view, service, issue) : issue,
   );
@@ -92,6 +94,12 @@ function addUnavailableNodes(view: ClusterView, service: Service, issue: Issue):
 function findHeldIssue(view: ClusterView, service: Service): readonly Issue[] {
   const { text: problem = "", remedy } = describeHeldChange(view, service) ?? {};
   return remedy === undefined ? [] : [{ kind: "update-failed", problem, remedy }];
+}
+
+function findStartIssue(view: ClusterView, service: Service, now: StoreTime): readonly Issue[] {
+  const slow = findSlowStart(view, service, now);
+  if (slow?.isOverdue !== true) return [];
+  return [{ kind: "task-not-serving", problem: slow.text, remedy: slow.remedy }];
 }
 
 function findUpdateIssue(view: ClusterView, service: Service): readonly Issue[] {

@@ -165,6 +165,7 @@ function isSameStatus(reported: TaskStatus, stored: TaskStatus): boolean {
     reported.state === stored.state &&
     reported.message === stored.message &&
     reported.error === stored.error &&
+    reported.output === stored.output &&
     reported.exitCode === stored.exitCode &&
     reported.pid === stored.pid &&
     reported.inRotation === stored.inRotation &&
