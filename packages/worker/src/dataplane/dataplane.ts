@@ -122,6 +122,8 @@ export interface ServingPlan {
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
   readonly services: ReadonlyMap<string, IngressOptions>;
+  /** The services that have a task in rotation. */
+  readonly running: ReadonlySet<string>;
   /** The services of which two versions serve. */
   readonly mixed: ReadonlySet<string>;
   /** Tasks in rotation. Pooled connections to any other task are useless. */
@@ -445,6 +447,7 @@ function buildServingPlan(
   const ports = new Map<number, IngressOptions["protocol"]>();
   const certificates = new Map<number, readonly string[]>();
   const services = new Map<string, IngressOptions>();
+  const running = new Set<string>();
   const mixed = new Set<string>();
   const tasks = new Set<TaskId>();
   const nodes = new Set<NodeId>();
@@ -461,6 +464,7 @@ function buildServingPlan(
     if (!isHostMode || !services.has(serviceName)) services.set(serviceName, options);
     if (backends.some(({ outdated }) => outdated !== backends[0]?.outdated)) mixed.add(serviceName);
     for (const { taskId, nodeId } of backends) {
+      running.add(serviceName);
       tasks.add(taskId);
       nodes.add(nodeId);
     }
@@ -477,6 +481,7 @@ function buildServingPlan(
     gated,
     transparent,
     services,
+    running,
     mixed,
     tasks,
     listedTasks,

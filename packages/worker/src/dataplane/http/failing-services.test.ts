@@ -1,8 +1,9 @@
 import { expect } from "chai";
-import { FAILING_EXPIRY_MS, FailingServices } from "./failing-services.ts";
+import { FAILING_EXPIRY_MS, FailingServices, STOPPED_MS } from "./failing-services.ts";
 
 describe("failing services", () => {
-  const SERVED = new Map([["web", {}]]);
+  const SERVED = { services: new Map([["web", {} as never]]), running: new Set(["web"]) };
+  const STOPPED = { ...SERVED, running: new Set<string>() };
   let services: FailingServices;
   let now: number;
   beforeEach(() => {
@@ -56,9 +57,24 @@ describe("failing services", () => {
     ).to.deep.equal([]);
   });
 
+  it("does not blame new tasks for the failures before a scale to 0", () => {
+    expect(run([500], 50)).to.deep.equal(["web"]);
+    expect(services.takeChange(now + STOPPED_MS, STOPPED)).to.deep.equal([]);
+    now += 60_000;
+    expect(services.takeChange(now, SERVED)).to.equal(undefined);
+    expect(run([500], 4)).to.deep.equal([]);
+  });
+
+  it("goes on reporting through a restart of the only task", () => {
+    expect(run([500], 50)).to.deep.equal(["web"]);
+    now += 60_000;
+    expect(services.takeChange(now, SERVED)).to.equal(undefined);
+    expect(services.takeChange(now + STOPPED_MS - 1, STOPPED)).to.equal(undefined);
+  });
+
   it("reports requests that hang, until the service is quiet or gone", () => {
     expect(run([499], 50, 250, { durationMs: 5000 })).to.deep.equal(["web"]);
-    expect(services.takeChange(now, new Map())).to.deep.equal([]);
+    expect(services.takeChange(now, { ...STOPPED, services: new Map() })).to.deep.equal([]);
     expect(run([504], 50)).to.deep.equal(["web"]);
     expect(services.takeChange(now + FAILING_EXPIRY_MS, SERVED)).to.deep.equal([]);
   });

@@ -4,6 +4,7 @@
  * takes more to recover than to fail, so the result does not flap. A service has no state until one
  * of its requests fails.
  */
+import type { ServingPlan } from "../dataplane.ts";
 import type { FinishedRequest } from "./request-metrics.ts";
 
 /** A shorter burst of errors is not reported. */
@@ -13,12 +14,16 @@ const RECOVERED_AFTER_MS = 30_000;
 const ROUND_REQUESTS_MIN = 5;
 /** Without a failure for this long, a service is forgotten. Uptime checks come more often. */
 export const FAILING_EXPIRY_MS = 30 * 60_000;
+/** Without a task for this long, a service's failures say nothing about its next tasks. */
+export const STOPPED_MS = 10_000;
 /** A request that its client abandoned has failed if the task had not responded by then. */
 const UNANSWERED_MS = 3000;
 
 interface Round {
   readonly since: number;
   failedAt: number;
+  /** When the service last had a task. */
+  ranAt: number;
   failed: number;
   answered: number;
 }
@@ -48,10 +53,15 @@ export class FailingServices {
     this.#begin(now, service).failedAt = round.failedAt;
   }
 
-  /** Forgets the services that are not `served`. Returns the failing ones if they have changed. */
-  takeChange(now: number, served: ReadonlyMap<string, unknown>): readonly string[] | undefined {
-    for (const [service, { failedAt }] of this.#rounds) {
-      if (!served.has(service) || now - failedAt >= FAILING_EXPIRY_MS) this.#forget(service);
+  /** Forgets the services that are gone or stopped. Returns the failing ones if they changed. */
+  takeChange(
+    now: number,
+    { services, running }: Pick<ServingPlan, "services" | "running">,
+  ): readonly string[] | undefined {
+    for (const [service, round] of this.#rounds) {
+      if (running.has(service)) round.ranAt = now;
+      const isOver = now - round.ranAt >= STOPPED_MS || now - round.failedAt >= FAILING_EXPIRY_MS;
+      if (isOver || !services.has(service)) this.#forget(service);
     }
 
     if (!this.#hasChanged) return undefined;
@@ -60,7 +70,7 @@ export class FailingServices {
   }
 
   #begin(now: number, service: string): Round {
-    const round = { since: now, failedAt: now, failed: 0, answered: 0 };
+    const round = { since: now, failedAt: now, ranAt: now, failed: 0, answered: 0 };
     this.#rounds.set(service, round);
     return round;
   }

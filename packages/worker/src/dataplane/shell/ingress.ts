@@ -69,6 +69,7 @@ export class Ingress {
     gated: new Map(),
     transparent: { tcp: new Set(), udp: new Set() },
     services: new Map(),
+    running: new Set(),
     mixed: new Set(),
     tasks: new Set(),
     listedTasks: new Set(),
@@ -294,7 +295,7 @@ export class Ingress {
       this.#context.admission.tick();
       this.#evidence.tick(now);
       this.entries.tick(now);
-      const failing = this.#failing.takeChange(now, this.#plan.services);
+      const failing = this.#failing.takeChange(now, this.#plan);
       if (failing !== undefined && !this.#isRetired) this.#deps.reportFailing(failing);
       this.#pool.sweep();
       this.#sessions.sweep();
