@@ -35,7 +35,7 @@ services:
     volumes:
       - data:/var/lib/postgresql/data
     healthcheck:
-      test: pg_isready -h 127.0.0.1
+      test: pg_isready -h 127.0.0.1 -U postgres
       interval: 5s
       start_period: 2m
     deploy:

@@ -76,7 +76,7 @@ const SQL = 'psql "$DATABASE_URL" -qAt -v ON_ERROR_STOP=1';
 export function writeApp(directory: string, version: number, migration: string): void {
   writeFiles(directory, {
     ".env": "DB_PASSWORD=sesame\n",
-    ".dockerignore": ".env\ndumps.tar.gz\n",
+    ".dockerignore": ".env\n",
     Dockerfile:
       'FROM postgres:17-trixie\nSTOPSIGNAL SIGTERM\nWORKDIR /app\nCOPY . .\nCMD ["./serve"]\n',
     serve: "#!/bin/sh\ntrap exit TERM\nhttpd -f -p 3000 -h /app &\nwait\n",

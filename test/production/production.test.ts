@@ -205,7 +205,7 @@ describe("running an app in production", function () {
         .replace("NODE", "server-3")
         .replace("skein stack deploy shop\n", ""),
     );
-    expect(statSync(join(site.app, "dumps.tar.gz")).size).to.be.above(0);
+    expect(statSync(join(site.home, "dumps.tar.gz")).size).to.be.above(0);
     await sql("DROP TABLE orders");
     expect(await laptop("! skein service run shop_dump")).to.include("has no tables");
     const dumps = await listDumps();

@@ -13,7 +13,7 @@ services:
     volumes: [data:/var/lib/postgresql/data]
     restart: unless-stopped
     healthcheck:
-      test: pg_isready --host 127.0.0.1
+      test: pg_isready --host 127.0.0.1 -U postgres
       interval: 5s
       start_period: 2m
 

@@ -89,7 +89,7 @@ function addTransferCommands(volume: SkeinCommand): void {
     )
     .option("--live", "Copy it even while it is in use. Not safe for a database's files")
     .option("-f, --force", "Overwrite an existing file")
-    .examples("skein volume backup pgdata pgdata.tar.gz")
+    .examples("skein volume backup pgdata ~/pgdata.tar.gz")
     .run(backUpVolume);
 }
 
@@ -121,7 +121,7 @@ function addRestoreCommand(volume: SkeinCommand): void {
     .examples(
       "skein volume restore --at 2h pgdata",
       "skein volume restore --at now --as pgdata-check pgdata",
-      "skein volume restore --replace pgdata pgdata.tar.gz",
+      "skein volume restore --replace pgdata ~/pgdata.tar.gz",
     )
     .run((name: string, file: string | undefined, flags: Partial<RestoreAtFlags>) => {
       const { at: time, as, nodeIsOff, detach } = flags;
