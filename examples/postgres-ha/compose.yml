@@ -1,7 +1,7 @@
 # PostgreSQL on three servers, with automatic failover. See docs/guides/postgres-ha.md.
 x-image: &image
   build: .
-  image: postgres-ha
+  image: postgres-ha:17
 
 # A deployment of the app must not restart the database because the image was built again.
 x-keep-image: &keep-image
@@ -22,13 +22,13 @@ x-patience: &patience
 
 services:
   # Apps connect here. HAProxy passes them on to the primary.
-  db:
+  pg-primary:
     <<: *image
     command: haproxy -W -f /haproxy.cfg
     configs: [haproxy.cfg]
     networks: [default, patroni]
     # HAProxy takes every member for the primary until it has checked it.
-    healthcheck: { <<: *patience, test: sleep 2 && pg_isready --host 127.0.0.1 }
+    healthcheck: { <<: *patience, test: sleep 2 && pg_isready -h 127.0.0.1 -U postgres }
     deploy:
       mode: global
       labels: { <<: *keep-image, skein.lb.policy: prefer-local }
@@ -39,7 +39,6 @@ services:
     command: start-patroni
     hostname: "pg-{{.Task.Slot}}"
     configs: [patroni.yml]
-    secrets: [db_password, db_admin_password]
     networks: [patroni, etcd]
     volumes: ["pg:/data"]
     shm_size: 256m
@@ -57,16 +56,32 @@ services:
     healthcheck: { <<: *patience, test: etcdctl endpoint health }
     deploy: *members
 
-  dump:
+  # Gives the roles their passwords, in the first deployment and whenever one changes.
+  # The members have no secret, because a new value would restart them.
+  pg-passwords:
+    <<: *image
+    command: logins set
+    secrets: [pg_app_password, pg_admin_password]
+    networks: [patroni, etcd]
+    deploy:
+      mode: replicated-job
+      restart_policy: { condition: on-failure, delay: 2s, max_attempts: 2 }
+      labels: *keep-image
+
+  pg-dump:
     <<: *image
     command: dump
-    environment: { PGHOST: db, PGUSER: postgres }
-    secrets: [db_admin_password]
+    environment: { PGHOST: pg-primary, PGUSER: postgres }
+    secrets: [pg_admin_password]
+    depends_on:
+      pg-passwords: { condition: service_completed_successfully }
     volumes: ["dump:/dumps"]
     deploy:
       mode: replicated-job
       restart_policy: { condition: on-failure, delay: 1m, max_attempts: 3 }
-      labels: { <<: *keep-image, skein.schedule: "45 * * * *" }
+      labels:
+        <<: *keep-image
+        skein.schedule: "45 * * * *"
 
 networks:
   patroni: { internal: true }
@@ -79,5 +94,5 @@ configs:
   patroni.yml: { file: patroni.yml }
 
 secrets:
-  db_password: { environment: DB_PASSWORD }
-  db_admin_password: { environment: DB_ADMIN_PASSWORD }
+  pg_app_password: { environment: DB_PASSWORD }
+  pg_admin_password: { environment: DB_ADMIN_PASSWORD }

@@ -30,6 +30,9 @@ bootstrap:
 postgresql:
   listen: 0.0.0.0:5432
   data_dir: /data/pg
+  # Patroni needs no password there, so it can manage a member that has missed a new one.
+  use_unix_socket: true
+  use_unix_socket_repl: true
   # A new standby does not wait minutes for the primary's next checkpoint.
   basebackup: { checkpoint: fast }
   authentication:
@@ -37,5 +40,6 @@ postgresql:
     replication: { username: replicator }
   pg_hba:
     - local all all trust
+    - local replication replicator trust
     - host all all all scram-sha-256
     - host replication replicator all scram-sha-256

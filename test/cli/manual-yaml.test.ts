@@ -34,7 +34,7 @@ const PAGES = ["docs", "examples"]
 
 const IMAGES = [
   ...["web", "migrate", "api", "worker", "report"].map((name) => `shop-${name}:latest`),
-  ...["staging-web:latest", "staging-migrate:latest", "postgres-ha:latest"],
+  ...["staging-web:latest", "staging-migrate:latest", "postgres-ha:17"],
   ...["postgres:17-trixie", "postgres:18-trixie", "node:22-alpine", "node:24-alpine"],
   ...["traefik:v3.7", "prom/prometheus:latest"],
 ];

@@ -3,37 +3,29 @@
  *
  * Clients commit rows through every server, and no fault may lose an acknowledged one. A power cut
  * drops the writes that were not synced. The test prints the outages and the memory that the guide
- * gives. Its first run downloads Debian 13 and the example's packages.
+ * gives. Its first run downloads Debian 13 and the example's packages. postgres-ha-shop.test.ts
+ * moves a database in, changes the passwords and restores a backup.
  */
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ApiTask } from "@skein/common/api/objects";
 import { must } from "@skein/common/assert";
-import { findHostTool } from "@skein/common/system/process/host-tool";
-import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import type { Server } from "../support/server.ts";
-import { canUseLoopDisks, LoopDisk } from "../support/server-disk.ts";
 import { pause } from "../support/wait.ts";
 import { writeFiles } from "./materials.ts";
+import { LedgerApp } from "./postgres-ha/apps.ts";
 import { Clients } from "./postgres-ha/clients.ts";
-import {
-  downloadBaseImage,
-  importBaseImage,
-  readGuide,
-  writeProject,
-} from "./postgres-ha/project.ts";
-import { ALL, DEADLINE_MS, poll, Site, useSite } from "./site.ts";
+import { Members } from "./postgres-ha/members.ts";
+import { importBaseImage, readGuide, useDebianSite, writeProject } from "./postgres-ha/project.ts";
+import { ALL, DEADLINE_MS, poll } from "./site.ts";
 
 const OUTAGE_MS_MAX = 45_000;
-/** No service here has a domain. */
-const CERTIFICATE_SECONDS = 3600;
 /** Patroni's lease lasts 20 s. A former primary that took it back would have done so by then. */
 const AFTER_HEALING_MS = 20_000;
 /** Patroni looks for a primary every 2 s. A standby that took over would have done so by then. */
 const ELECTION_MS = 10_000;
 /** The proportional set size of the database's programs on a server, in KiB. */
-const MEASURE_MEMORY = `for pid in $(pgrep -x 'postgres|patroni|etcd|haproxy'); do
+const MEASURE_MEMORY = `for pid in $(pgrep -x 'postgres|patroni|logins|etcd|haproxy'); do
   cat /proc/$pid/smaps_rollup || true
 done | awk '/^Pss:/ { sum += $2 } END { print sum }'`;
 
@@ -59,28 +51,14 @@ const SHOP = `CREATE SCHEMA stats;
   CREATE TABLE ledger (n integer, salt bytea DEFAULT gen_random_bytes(4));
   INSERT INTO ledger VALUES (0)`;
 
-interface Member {
-  readonly Member: string;
-  readonly Role: string;
-  readonly State: string;
-  readonly "Lag in MB"?: number | string;
-}
-
 describe("examples/postgres-ha", function () {
   this.timeout(5 * DEADLINE_MS);
   // Each test needs the cluster as the previous one has left it.
   this.bail(true);
-  before("Debian 13", function () {
-    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
-    if (findHostTool("debootstrap") === "") skip(this, "it needs debootstrap");
-    try {
-      downloadBaseImage();
-    } catch (error) {
-      skip(this, `it cannot download Debian 13: ${error}`);
-    }
-  });
-  const site = useSite(CERTIFICATE_SECONDS, new Site(() => LoopDisk.create({ flushes: false })));
-  const clients = new Clients(site);
+  const site = useDebianSite();
+  const app = new LedgerApp(site);
+  const clients = new Clients(app);
+  const members = new Members(site);
   let closeArchive = () => {};
   after(async () => {
     closeArchive();
@@ -89,30 +67,11 @@ describe("examples/postgres-ha", function () {
 
   const laptop = (script?: string) => site.laptop(script);
   const listOthers = (lost: Server) => ALL.filter((at) => at !== lost.at);
-  const [deploy, listMembers] = readGuide("Deploy").join("").split("\n");
-
-  async function listTasks(service: string): Promise<readonly ApiTask[]> {
-    const filters = JSON.stringify({ service: [service], "desired-state": ["running"] });
-    const server = site.servers.find(({ isOn }) => isOn);
-    return must(server, "a server").get(`/tasks?filters=${encodeURIComponent(filters)}`);
-  }
-
-  async function readMembers(): Promise<readonly Member[]> {
-    // It logs each etcd member that it cannot reach.
-    return JSON.parse(await laptop(`${listMembers} --format json 2>/dev/null`));
-  }
-
-  async function findMember(role: string): Promise<Member> {
-    const members = await readMembers();
-    return must(
-      members.find(({ Role }) => Role === role),
-      role,
-    );
-  }
+  const [deploy] = readGuide("Deploy").join("").split("\n");
 
   /** Runs statements on the primary as the superuser, and returns the lines of their result. */
   async function query(sql: string, database = "app"): Promise<readonly string[]> {
-    const psql = `env PGPASSWORD=sesame psql -h db -qAt -c "${sql}" ${database}`;
+    const psql = `env PGPASSWORD=sesame psql -h pg-primary -qAt -c "${sql}" ${database}`;
     return (await laptop(`skein exec shop_pg ${psql}`)).trim().split("\n");
   }
 
@@ -131,34 +90,6 @@ describe("examples/postgres-ha", function () {
     ]);
   }
 
-  /** Waits until any member may fail, and returns the primary's server. */
-  async function waitForMembers(): Promise<Server> {
-    const primary = await poll("a primary, and two standbys that stream", async () => {
-      const members = await readMembers();
-      const states = members.map(({ Role, State }) => `${Role} ${State}`).sort();
-      if (states.join() !== "Leader running,Replica streaming,Sync Standby streaming") {
-        throw new Error(states.join());
-      }
-      return members.find(({ Role }) => Role === "Leader")?.Member;
-    });
-
-    const { NodeID } = await poll("every task runs", async () => {
-      const members = await listTasks("shop_pg");
-      const tasks = [
-        ...members,
-        ...(await listTasks("shop_etcd")),
-        ...(await listTasks("shop_db")),
-      ];
-      const running = tasks.filter(({ Status }) => Status.State === "running");
-      return running.length === 9 && members.find(({ Slot }) => `pg-${Slot}` === primary);
-    });
-
-    const { nodes } = await site.server(1).readStatus();
-    const node = nodes.find(({ id }) => id === NodeID);
-    const server = site.servers.find(({ name }) => name === node?.name);
-    return must(server, "the primary's server");
-  }
-
   /** Waits for writes through these servers, and checks the rows. Returns the outage. */
   async function checkRows(event: string, sinceMs: number, servers = ALL): Promise<number> {
     await clients.waitForWrites(servers);
@@ -174,24 +105,17 @@ describe("examples/postgres-ha", function () {
     expect(await checkRows(event, sinceMs, listOthers(lost))).to.be.below(OUTAGE_MS_MAX);
   }
 
-  /** Returns the time up to which the backup has every row. */
-  async function backUp(): Promise<number> {
-    const beganMs = performance.now();
-    await laptop(readGuide("Back up")[1]);
-    return beganMs;
-  }
-
   it("builds and starts with the app, and publishes only the app's port", async () => {
     await site.createCluster();
     writeProject(site);
     closeArchive = await importBaseImage(site);
     await laptop(deploy);
-    await waitForMembers();
+    await members.waitForAll();
 
     expect((await laptop("skein ls")).match(/\d+->\d+/g)).to.deep.equal(["8080->3000"]);
   });
 
-  it("lets only PostgreSQL reach etcd, and also HAProxy reach Patroni", async () => {
+  it("keeps the app from etcd and Patroni, and HAProxy from etcd", async () => {
     const connect = (from: string, address: string, port: number) =>
       laptop(`skein exec ${from} timeout 3 bash -c '</dev/tcp/${address}/${port}'`).then(
         () => from,
@@ -199,23 +123,23 @@ describe("examples/postgres-ha", function () {
       );
     const listReaching = async (from: string, host: string, port: number) => {
       const [address = ""] = (await laptop(`skein exec ${from} getent hosts ${host}`)).split(" ");
-      const services = ["shop_web", "shop_db", "shop_pg"];
+      const services = ["shop_web", "shop_pg-primary", "shop_pg"];
       return (await Promise.all(services.map((name) => connect(name, address, port)))).flat();
     };
 
     expect(await listReaching("shop_pg", "etcd-1", 2379)).to.deep.equal(["shop_pg"]);
-    expect(await listReaching("shop_db", "pg-1", 8008)).to.deep.equal(["shop_db", "shop_pg"]);
+    expect(await listReaching("shop_pg-primary", "pg-1", 8008)).to.deep.equal([
+      "shop_pg-primary",
+      "shop_pg",
+    ]);
   });
 
-  it("moves a database in, with its extensions", async () => {
-    // The database `shop` stands in for that of the production page.
-    const [dump = "", restore] = readGuide("Move a database in");
+  it("restores a dump with extensions", async () => {
     await query("CREATE DATABASE shop");
     await query(SHOP, "shop");
-    const command = must(/.*pg_dump.*/.exec(dump)?.[0], "the guide's dump");
-    await laptop(command.replace("shop_db", "shop_pg"));
-    await laptop(restore);
-    expect(await clients.send(1, "GET", "/rows")).to.equal("0");
+    const dump = "env PGPASSWORD=sesame pg_dump -h pg-primary --format custom shop";
+    await laptop(`skein exec -i shop_pg ${dump} | skein exec -i shop_pg restore`);
+    expect(await app.send(1, "GET", "/rows")).to.equal("0");
     await expectExtensionsAndOwners();
 
     clients.start();
@@ -229,13 +153,13 @@ describe("examples/postgres-ha", function () {
     const sinceMs = performance.now();
     await laptop(update.replace("--pull --no-cache", ""));
 
-    await waitForMembers();
+    await members.waitForAll();
     expect(await laptop("skein exec shop_pg printenv REBUILT")).to.equal("1\n");
     expect(await checkRows("update", sinceMs)).to.be.below(OUTAGE_MS_MAX);
   });
 
   it("fails over from a primary that is cut off, which returns as a standby", async () => {
-    const primary = await waitForMembers();
+    const primary = await members.waitForAll();
     const sinceMs = performance.now();
     await site.hosts.partition([primary.at], listOthers(primary));
     await expectFailover("partition", sinceMs, primary);
@@ -243,13 +167,13 @@ describe("examples/postgres-ha", function () {
     const healedMs = performance.now();
     await site.hosts.heal();
     await pause(AFTER_HEALING_MS);
-    expect((await waitForMembers()).name).not.to.equal(primary.name);
+    expect((await members.waitForAll()).name).not.to.equal(primary.name);
     await expectFailover("healing", healedMs, primary);
     await clients.waitForWrites();
   });
 
   it("fails over from a primary that loses its power and its unsynced writes", async () => {
-    const primary = await waitForMembers();
+    const primary = await members.waitForAll();
     await primary.sh("echo unsynced >/var/lib/note");
     const sinceMs = performance.now();
     await primary.cutPower();
@@ -261,30 +185,28 @@ describe("examples/postgres-ha", function () {
       site.servers.find(({ isOn }) => !isOn),
       "the server without power",
     );
-    const listMemberIds = async () =>
-      [...(await listTasks("shop_pg")), ...(await listTasks("shop_etcd"))].map(({ ID }) => ID);
-    const before = await listMemberIds();
+    const before = await members.listTaskIds();
 
     const sinceMs = performance.now();
     writeFiles(site.app, { version: "2\n" });
     // Another server's build of the database's image would differ too.
     appendFileSync(join(site.app, "postgres-ha/Dockerfile"), "ENV REBUILT=2\n");
     await laptop(deploy);
-    for (const at of listOthers(lost)) expect(await clients.send(at, "GET", "/")).to.equal("2");
-    expect(await listMemberIds()).to.have.members(before);
+    for (const at of listOthers(lost)) expect(await app.send(at, "GET", "/")).to.equal("2");
+    expect(await members.listTaskIds()).to.have.members(before);
 
     await lost.boot();
     expect(await lost.sh("cat /var/lib/note || true")).not.to.include("unsynced");
-    await waitForMembers();
+    await members.waitForAll();
     await expectFailover("deployment and return", sinceMs, lost);
   });
 
   it("fails over during a large write on slow links", async () => {
-    const primary = await waitForMembers();
+    const primary = await members.waitForAll();
     for (const at of ALL) await site.hosts.limitRate(at, SLOW_LINK_MEGABITS);
     const writing = query(LARGE_WRITE).catch(String);
     await poll("the synchronous standby is far behind", async () => {
-      const standby = await findMember("Sync Standby");
+      const standby = await members.find("Sync Standby");
       return Number(standby["Lag in MB"]) >= LAG_MEGABYTES_MIN;
     });
 
@@ -300,12 +222,12 @@ describe("examples/postgres-ha", function () {
     for (const at of listOthers(primary)) await site.hosts.removeRateLimit(at);
     await primary.boot();
     await writing;
-    await waitForMembers();
+    await members.waitForAll();
   });
 
   it("promotes a standby that is not synchronous only by command", async () => {
-    const primary = await waitForMembers();
-    const standbys = (await readMembers()).filter(({ Role }) => Role !== "Leader");
+    const primary = await members.waitForAll();
+    const standbys = (await members.list()).filter(({ Role }) => Role !== "Leader");
     const signalReceivers = async (signal: string) => {
       const receiver = `$(psql -At -c "SELECT pid FROM pg_stat_wal_receiver")`;
       for (const { Member } of standbys) {
@@ -324,7 +246,7 @@ describe("examples/postgres-ha", function () {
     await primary.cutPower();
     await signalReceivers("CONT");
 
-    const listRoles = async () => (await readMembers()).map(({ Role }) => Role).join();
+    const listRoles = async () => (await members.list()).map(({ Role }) => Role).join();
     await poll("the primary's lease ends", async () => !(await listRoles()).includes("Leader"));
     await pause(ELECTION_MS);
     expect(await listRoles()).to.equal("Replica,Replica");
@@ -334,7 +256,7 @@ describe("examples/postgres-ha", function () {
     clients.start();
     await clients.waitForWrites(listOthers(primary));
     await primary.boot();
-    await waitForMembers();
+    await members.waitForAll();
     await clients.expectAllRows();
   });
 
@@ -342,7 +264,7 @@ describe("examples/postgres-ha", function () {
     const sinceMs = performance.now();
     await Promise.all(site.servers.map((server) => server.reboot()));
     await checkRows("reboot of all", sinceMs);
-    await waitForMembers();
+    await members.waitForAll();
   });
 
   it("returns after all servers lose their power", async () => {
@@ -350,12 +272,12 @@ describe("examples/postgres-ha", function () {
     await Promise.all(site.servers.map((server) => server.cutPower()));
     await Promise.all(site.servers.map((server) => server.boot()));
     await checkRows("power cut of all", sinceMs);
-    await waitForMembers();
+    await members.waitForAll();
   });
 
   it("replaces the primary's server", async () => {
-    await laptop("skein service run shop_dump");
-    const lost = await waitForMembers();
+    await laptop("skein service run shop_pg-dump");
+    const lost = await members.waitForAll();
     const sinceMs = performance.now();
     const successor = await site.replaceServer(lost.at, "server-4");
     await expectFailover("lost server", sinceMs, lost);
@@ -364,8 +286,7 @@ describe("examples/postgres-ha", function () {
     const [replace = ""] = readGuide("Replace a server");
     const output = await laptop(replace.replaceAll("server-3", lost.name));
     await successor.sh(must(/\(cd .*\)/.exec(output)?.[0], output));
-    if (output.includes("shop_dump")) await laptop("skein volume forget --yes shop_dump");
-    await waitForMembers();
+    await members.waitForAll();
     await expectFailover("replacement", removedMs, lost);
 
     const etcd = await laptop("skein exec shop_etcd etcdctl endpoint health --cluster");
@@ -373,11 +294,11 @@ describe("examples/postgres-ha", function () {
   });
 
   it("copies the primary to a standby again", async () => {
-    const standby = await findMember("Replica");
+    const standby = await members.find("Replica");
     const [, copy = ""] = readGuide("Replace a server");
     const output = await laptop(copy.replace("pg-3", `${standby.Member} --wait`));
     expect(output).to.include("Reinitialize is completed");
-    await waitForMembers();
+    await members.waitForAll();
 
     for (const server of site.servers) {
       const mebibytes = Math.round(Number(await server.sh(MEASURE_MEMORY)) / 1024);
@@ -385,42 +306,28 @@ describe("examples/postgres-ha", function () {
     }
   });
 
-  it("backs up the database once, and restores it after a mistake", async () => {
-    await site.startBucket();
-    await laptop(readGuide("Back up")[0]);
-    const savedMs = await backUp();
-    const savedAt = new Date().toISOString();
-    const status = await laptop("skein backup --status");
-    expect(status.match(/^shop_\w+(?= +\S+ +ok )/gm), status).to.deep.equal(["shop_dump"]);
-    expect(status.match(/ uncovered +never +never /g), status).to.have.length(6);
-
-    await clients.stop();
-    await query("TRUNCATE ledger");
-    await backUp();
-
-    const [restore = ""] = readGuide("Restore");
-    await laptop(restore.replace("2h", `${savedAt} --yes`));
-    clients.forgetRowsAfter(savedMs);
-    await clients.expectAllRows();
-    await expectExtensionsAndOwners();
-  });
-
   it("loses all servers, and keeps every row up to the dump", async () => {
-    clients.start();
-    await clients.waitForWrites();
-    const savedMs = await backUp();
+    await site.startBucket();
+    const savedMs = performance.now();
+    // If the replaced server had the dump, only a new one gives the backup a volume.
+    const [schedule, backUp = ""] = readGuide("Back up");
+    await laptop(backUp.split("\n")[0]);
+    await laptop(schedule);
     await clients.stop();
 
     const names = site.servers.map(({ name }) => name).join(" ");
     const [restore = ""] = readGuide("Rebuild the site");
     await site.replaceServers();
     await site.rebuild();
-    await laptop(restore.replace("server-1 server-2 server-3", names));
+    // This app has neither a worker nor a report.
+    const forApp = restore.replace(/ shop_(worker|report)=\d/g, "");
+    await laptop(forApp.replace("server-1 server-2 server-3", names));
     clients.forgetRowsAfter(savedMs);
     await clients.expectAllRows();
+    await expectExtensionsAndOwners();
 
     clients.start();
-    await waitForMembers();
+    await members.waitForAll();
     await clients.waitForWrites();
     await clients.expectAllRows();
   });

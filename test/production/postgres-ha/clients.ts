@@ -1,16 +1,12 @@
 /** Commits numbered rows through the app on every server, and records the acknowledged ones. */
-import { once } from "node:events";
-import { request } from "node:http";
-import { text } from "node:stream/consumers";
 import { expect } from "chai";
 import { pause } from "../../support/wait.ts";
-import { ALL, poll, type Site } from "../site.ts";
+import { ALL, poll } from "../site.ts";
+import type { App } from "./apps.ts";
 
-const APP_PORT = 8080;
 const PAUSE_MS = 200;
 /** A client then sends its next row. It still waits for the response, which may come late. */
 const PATIENCE_MS = 2000;
-const REQUEST_MS_MAX = 60_000;
 /** A server counts as writing again once it has acknowledged this many rows. */
 const ROWS_MIN = 10;
 
@@ -22,14 +18,15 @@ interface Acknowledgement {
 }
 
 export class Clients {
-  readonly #site: Site;
+  /** The error of each write that was not acknowledged. */
+  readonly failures: string[] = [];
+  readonly #app: App;
   #acknowledged: Acknowledgement[] = [];
   #loops: readonly Promise<void>[] = [];
   #isWriting = false;
-  #nextRow = 1;
 
-  constructor(site: Site) {
-    this.#site = site;
+  constructor(app: App) {
+    this.#app = app;
   }
 
   start(): void {
@@ -45,16 +42,6 @@ export class Clients {
   async stop(): Promise<void> {
     this.#isWriting = false;
     await Promise.all(this.#loops);
-  }
-
-  /** Returns the body of the response. Throws unless its status is 200. */
-  async send(at: number, method: string, path: string): Promise<string> {
-    const target = { host: this.#site.hosts.address(at), port: APP_PORT, method, path };
-    const signal = AbortSignal.timeout(REQUEST_MS_MAX);
-    const [response] = await once(request({ ...target, agent: false, signal }).end(), "response");
-    const body = (await text(response)).trim();
-    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body}`);
-    return body;
   }
 
   /** Waits for new rows through each of these servers. */
@@ -82,9 +69,9 @@ export class Clients {
   /** Returns the number of acknowledged rows. */
   async expectAllRows(at = 1): Promise<number> {
     const expected = this.#acknowledged.map(({ row }) => row);
-    const listed = await poll("the app reads its rows", () => this.send(at, "GET", "/rows"));
-    const rows = new Set(listed.split(" ").map(Number));
-    const lost = expected.filter((row) => !rows.has(row));
+    const rows = new Set(await poll("the app reads its rows", () => this.#app.listRows(at)));
+    // A database that has lost a row may give its number to another one.
+    const lost = expected.filter((row) => !rows.delete(row));
 
     expect(expected, "acknowledged rows").not.to.have.length(0);
     expect(lost, "lost rows").to.deep.equal([]);
@@ -92,9 +79,12 @@ export class Clients {
   }
 
   async #write(at: number): Promise<void> {
-    const row = this.#nextRow++;
-    const body = await this.send(at, "POST", `/${row}`).catch(String);
-    if (body === String(row)) this.#acknowledged.push({ row, at, timeMs: performance.now() });
+    try {
+      const row = await this.#app.write(at);
+      this.#acknowledged.push({ row, at, timeMs: performance.now() });
+    } catch (error) {
+      this.failures.push(String(error));
+    }
   }
 
   #listTimes(server: number, sinceMs: number): readonly number[] {

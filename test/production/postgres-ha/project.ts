@@ -4,11 +4,16 @@ import { appendFileSync, copyFileSync, cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
+import { findHostTool } from "@skein/common/system/process/host-tool";
+import { skip } from "@skein/common/system/skip.testing";
 import { CACHE, downloadDebian, servePackages } from "../../real-images/materials.ts";
+import { canUseLoopDisks, LoopDisk } from "../../support/server-disk.ts";
 import { writeFiles } from "../materials.ts";
 import { openPage } from "../pages.ts";
-import type { Site } from "../site.ts";
+import { Site, useSite } from "../site.ts";
 
+/** No test lasts until a renewal. */
+const CERTIFICATE_SECONDS = 86_400;
 const EXAMPLE = join(findPackageRoot(), "examples/postgres-ha");
 const APP = join(findPackageRoot(), "test/production/postgres-ha/app");
 const EXTENSION = join(findPackageRoot(), "test/production/postgres-ha/extension");
@@ -20,13 +25,32 @@ const DEBIAN = join(CACHE, ["trixie", ...PACKAGES].join("_"));
 export const readGuide = openPage("guides/postgres-ha.md");
 
 /** Only the first call needs Debian's archive. */
-export function downloadBaseImage(): string {
+function downloadBaseImage(): string {
   return downloadDebian(DEBIAN, "trixie", PACKAGES);
 }
 
-export function writeProject({ app }: Site): void {
-  cpSync(APP, app, { recursive: true });
+/** Adds the hooks for a site whose power cuts drop the writes that were not synced. */
+export function useDebianSite(): Site {
+  before("Debian 13", function () {
+    if (!canUseLoopDisks()) skip(this, "it needs loop devices and mkfs.ext4");
+    if (findHostTool("debootstrap") === "") skip(this, "it needs debootstrap");
+    try {
+      downloadBaseImage();
+    } catch (error) {
+      skip(this, `it cannot download Debian 13: ${error}`);
+    }
+  });
+  return useSite(CERTIFICATE_SECONDS, new Site(() => LoopDisk.create({ flushes: false })));
+}
+
+export function copyExample({ app }: Site): void {
   cpSync(EXAMPLE, join(app, "postgres-ha"), { recursive: true });
+}
+
+export function writeProject(site: Site): void {
+  const { app } = site;
+  cpSync(APP, app, { recursive: true });
+  copyExample(site);
   cpSync(EXTENSION, join(app, "postgres-ha/extension"), { recursive: true });
   appendFileSync(
     join(app, "postgres-ha/Dockerfile"),

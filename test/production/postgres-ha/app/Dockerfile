@@ -1,4 +1,4 @@
 # Patroni has brought Python and psycopg2.
-FROM postgres-ha
+FROM postgres-ha:17
 COPY app.py version /
 CMD ["python3", "/app.py"]
