@@ -105,12 +105,19 @@ describe("a lost site", function () {
     it("is rehearsed on a new machine, which changes no object in the bucket", async () => {
       const objects = listFiles(bucket.bucketDirectory);
       const machine = await addMachine();
-      const seen = await waitForStart(async () => {
-        const output = await skein(machine, `${restoreLine(machine)} --rehearsal`);
-        expect(output).to.match(
-          /from its backup of \d{4}-.*\n.*\n {2}files \(was on host-1\): \d{4}-/,
-        );
-      });
+      expect(await skein(machine, `${restoreLine(machine)} --rehearsal`))
+        .to.match(/from its backup of \d{4}-.*\n.*\n {2}files \(was on host-1\): \d{4}-/)
+        .and.include("its plain processes do not start");
+      await until(DEADLINE_MS, "the volume is back, and its service is held", async () =>
+        (await skein(machine, "ps --no-trunc app")).includes("it is a plain process"),
+      );
+      expect(await skein(machine, "status"))
+        .to.include("Held: app")
+        .and.not.include("app.1");
+      await skein(machine, "service run app -- test -s /data/big");
+      expect(readLog()).to.have.length(2);
+
+      const seen = await waitForStart(() => skein(machine, "swarm update --allow-outbound"));
       expect(readLog()).to.deep.equal(["filled", seen, seen]);
       expect(listFiles(getVolume(machine))).to.equal(files);
       expect(await skein(machine, "status")).to.include("it is a rehearsal");
@@ -159,7 +166,7 @@ describe("a lost site", function () {
 
     it("keeps the newer data of a disk that survived", async () => {
       writeStamp(original, "newer");
-      const line = `${restoreLine(original)} --rehearsal`;
+      const line = `${restoreLine(original)} --rehearsal --allow-outbound`;
       expect(await waitForStart(() => skein(original, line))).to.equal("saw newer");
       await skein(original, "swarm leave --force");
     });
@@ -183,7 +190,7 @@ describe("a lost site", function () {
         [`--rehearsal --backup-time ${before}`, stamp()],
       ]) {
         const machine = await addMachine();
-        const line = `${restoreLine(machine, from)} ${flags}`;
+        const line = `${restoreLine(machine, from)} ${flags} --allow-outbound`;
         expect(await waitForStart(() => skein(machine, line))).to.equal(wanted);
         await skein(machine, "swarm leave --force");
       }
@@ -195,7 +202,7 @@ describe("a lost site", function () {
       cpSync(join(bucket.bucketDirectory, "cluster"), join(copy, "cluster"), { recursive: true });
       const machine = await addMachine();
       const starts = readLog().length;
-      const from = `${copy} --passphrase-file ${home}/passphrase.txt --rehearsal`;
+      const from = `${copy} --passphrase-file ${home}/passphrase.txt --rehearsal --allow-outbound`;
       expect(await skein(machine, restoreLine(machine, from))).to.match(
         /not in the backup:\n {2}files /,
       );

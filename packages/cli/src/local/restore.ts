@@ -50,6 +50,8 @@ export interface LocalRestoreOptions {
   readonly name: string;
   /** Where tasks without a working directory start. */
   readonly directory: string;
+  /** Applies if the cluster is a rehearsal. */
+  readonly allowsOutbound?: boolean;
 }
 
 /** The error completes "Cannot restore FILE: ". */
@@ -122,7 +124,7 @@ async function allocateAndWrite(
       clusterId: clusterId(random.id()),
       newId: () => random.id(),
     });
-    return await write(backup, { stateDir, sockets, configs });
+    return await write(backup, { ...options, configs });
   } finally {
     found.value.release();
   }
@@ -131,8 +133,7 @@ async function allocateAndWrite(
 /** The pool of a local cluster: 10.(64+k).0.0/16. */
 const POOL = /^10\.\d+\.0\.0\/16$/;
 
-interface NewCluster {
-  readonly stateDir: string;
+interface NewCluster extends LocalRestoreOptions {
   readonly sockets: string;
   readonly configs: readonly NodeConfig[];
 }
@@ -146,7 +147,10 @@ async function write(
   const storeKey = storeKeyFromJson(head.storeKey);
   if (!storeKey.ok) return fail(`its store key is damaged (${storeKey.error})`);
   const now = systemClock().wall();
-  const plan = buildRestorePlan(head, configs, now);
+  const plan: RestorePlan = {
+    ...buildRestorePlan(head, configs, now),
+    ...(cluster.allowsOutbound && { allowsOutbound: true }),
+  };
   for (const config of configs) {
     const { nodeId, role, address, name } = config;
     const directory = getNodeDirectory(stateDir, name);

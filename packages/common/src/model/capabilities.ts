@@ -14,6 +14,8 @@ export type Capability =
   | "volume-mounts"
   /** It keeps tasks on their internal networks, on the loopback plane. */
   | "internal-networks"
+  /** It keeps all containers from reaching outside, in a rehearsal. */
+  | "confinement"
   /** Its worker is started again if it ends, and its data plane serves meanwhile. */
   | "live-restore"
   /** `skein up` runs it. Such nodes share one machine and its files. */

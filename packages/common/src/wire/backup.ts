@@ -37,6 +37,7 @@ export const backupSourceSchema = v.object({
   /** A directory on the state disk with the archives, which the node moves into its store. */
   archives: v.exactOptional(text),
   isRehearsal: mark,
+  allowsOutbound: mark,
   /** The file came from this destination. `destination` is the value of its secret, in base64. */
   offsite: v.exactOptional(v.object({ destination: v.string(), sets: v.array(setRestoreSchema) })),
 });
@@ -119,6 +120,7 @@ export const restorePlanSchema = v.object({
     }),
   ),
   isRehearsal: mark,
+  allowsOutbound: mark,
   /** The destination's new secret, sealed and in base64, and the sets to restore from there. */
   offsite: v.exactOptional(
     v.object({

@@ -220,6 +220,8 @@ export const caUpdateSchema = v.object({
   publishAddresses: v.exactOptional(strings),
   /** Absent if the cluster has none of these settings. */
   ingress: v.exactOptional(ingressSettingsSchema),
+  /** The cluster is a rehearsal whose tasks must reach nothing outside. */
+  isConfined: v.exactOptional(v.literal(true)),
 });
 export type CaUpdate = Decoded<typeof caUpdateSchema>;
 

@@ -183,7 +183,11 @@ function rebaseLabels(ctx: RebaseContext, old: Cluster["labels"]): Cluster["labe
     ...(hasDestination && {
       "skein.backup.restored-from": earlier.slice(0, EARLIER_CLUSTERS_MAX).join(),
     }),
-    ...(plan.isRehearsal && { "skein.rehearsal": "true" }),
+    // The original may once have been a rehearsal that allowed outbound connections.
+    ...(plan.isRehearsal && {
+      "skein.rehearsal": "true",
+      "skein.rehearsal.outbound": String(plan.allowsOutbound === true),
+    }),
   };
 }
 

@@ -47,5 +47,6 @@ export const NO_STANDALONE_CONTAINERS: ContainerDeps["standalone"] = {
   overlays: undefined,
   output: { hold: () => () => undefined, readLogs: () => ({ close: () => undefined }) },
   stopAll: () => Promise.resolve(),
+  confine: () => undefined,
   close: () => Promise.resolve(),
 };

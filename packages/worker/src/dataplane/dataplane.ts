@@ -192,6 +192,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "task-gone":
         return this.#taskChanged(now, input);
       case "hosts":
+      case "confinement":
       case "certificate":
         return []; // The shell handles these.
       case "addresses":
@@ -208,9 +209,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "connect-failed":
         return this.#connectFailed(now, input.id, input.attempt);
       case "closed":
-        return this.#connections.closed(input.id);
       case "upgraded":
-        return this.#connections.upgraded(input.id);
+        return this.#connections[input.kind](input.id);
       case "lost":
         return this.#lost(now, input.id);
       case "unsent":

@@ -77,6 +77,7 @@ export type MessageToDataPlane =
   | { readonly kind: "certificate"; readonly name: string; readonly data: Uint8Array }
   /** Addresses of all nodes of the cluster; sent at every change. */
   | { readonly kind: "hosts"; readonly hosts: readonly string[] }
+  | ConfinementMessage
   | { readonly kind: "task"; readonly task: LocalTask }
   | { readonly kind: "task-gone"; readonly taskId: TaskId }
   /** A listening socket of 127.0.0.1:<port> handed over by the launcher, as a file descriptor. */
@@ -86,6 +87,12 @@ export type MessageToDataPlane =
   | { readonly kind: "launcher"; readonly bindsLoopback: boolean }
   | { readonly kind: "scrape"; readonly id: number }
   | { readonly kind: "close" };
+
+/** See node/confinement.ts. */
+export interface ConfinementMessage {
+  readonly kind: "confinement";
+  readonly isConfined: boolean;
+}
 
 /** Sent when the tasks run in a different network namespace from the node. */
 export interface InnerNetworkMessage {

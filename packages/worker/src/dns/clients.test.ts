@@ -30,6 +30,21 @@ describe("a question that the cluster cannot answer", () => {
     expect(decide("a.skein.internal", { servers })).to.include({ rcode: "nxdomain" });
   });
 
+  it("goes to no outside server on a confined node, except for a build (F2)", () => {
+    const clients = new DnsClients();
+    clients.isConfined = true;
+    clients.set(SOURCE, { networks: [BACK], servers: ["192.0.2.1", "10.65.129.9"] });
+    clients.set("10.65.0.6", { networks: [] });
+    clients.set("10.65.0.7", { networks: [], isBuild: true });
+    const question = { name: "a.example", type: DNS_RECORD_TYPES.A, class: 1 };
+    const ask = (source: string) => clients.decide(TABLE, question, source);
+
+    expect(ask(SOURCE)).to.deep.equal({ upstreams: [task("10.65.129.9")] });
+    expect(ask("10.65.0.6")).to.deep.equal({ upstreams: [] });
+    expect(ask("10.65.0.7")).to.deep.equal({ upstreams: undefined });
+    expect(ask("10.65.0.8"), "not announced yet").to.deep.equal({ upstreams: [] });
+  });
+
   it("goes to the task itself for a loopback address, never to the node (F2)", () => {
     for (const server of ["127.0.0.1", "127.0.0.53", "0.0.0.0", "::1", "::", "::ffff:127.0.0.1"]) {
       expect(decide("a.example", { servers: [server] })).to.deep.equal({

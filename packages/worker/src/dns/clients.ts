@@ -5,7 +5,7 @@
  * Invariants:
  * F1. A task's `--dns` servers replace the machine's, and get only what the cluster cannot answer.
  * F2. A loopback address means the task itself, never the node. A task with only internal networks
- *     reaches no outside server.
+ *     reaches no outside server. Nor does one with its own network on a confined node.
  * F3. A name without a dot is forwarded only for a task with its own network, which has no other
  *     server. Unless a server knows the name, the task gets the node's short-lived NXDOMAIN, so it
  *     finds a new service soon.
@@ -31,6 +31,7 @@ export interface DnsClientConfig {
   readonly links?: ReadonlyMap<string, string>;
   /** Present while the task waits for its health check: the names that the check may call. */
   readonly checkHosts?: readonly string[];
+  readonly isBuild?: true;
 }
 
 export interface DnsUpstream {
@@ -50,6 +51,7 @@ export interface DnsForwarding {
 export type DnsDecision = DnsResponse | DnsForwarding;
 
 export class DnsClients {
+  isConfined = false;
   readonly #clients = new Map<string, DnsClientConfig>();
   readonly #unknown: DnsClientConfig | undefined;
   #rotation = 0;
@@ -96,8 +98,10 @@ export class DnsClients {
     const isShort = question.name !== "" && !question.name.includes(".");
     const fallback = isShort ? buildNegativeResponse(question, "nxdomain") : undefined;
     const hasOwnNetwork = config !== undefined && !isLoopback(source);
-    if (!hasOwnNetwork) return fallback ?? { upstreams: undefined }; // F3
-    return { upstreams: listUpstreams(config, source), ...(fallback && { fallback }) };
+    // An unknown source may be a task that a new agent has not announced yet.
+    const isConfined = this.isConfined && !isLoopback(source) && !config?.isBuild;
+    if (!hasOwnNetwork) return fallback ?? { upstreams: isConfined ? [] : undefined }; // F3
+    return { upstreams: listUpstreams(config, source, isConfined), ...(fallback && { fallback }) };
   }
 }
 
@@ -110,6 +114,7 @@ function listSources(address: string, config: DnsClientConfig | undefined): read
 function listUpstreams(
   { networks, servers = [] }: DnsClientConfig,
   source: string,
+  isConfined: boolean,
 ): DnsForwarding["upstreams"] {
   const named = servers.filter((address) => address !== CONTAINER_DNS_ADDRESS);
   const upstreams = named.map((written): DnsUpstream => {
@@ -117,7 +122,7 @@ function listUpstreams(
     const isTask = address === source || networks.some((network) => isOn(network, address));
     return { address, port: 53, ...(isTask && { isTask }) };
   });
-  if (isInternalOnly(networks)) return upstreams.filter(({ isTask }) => isTask);
+  if (isConfined || isInternalOnly(networks)) return upstreams.filter(({ isTask }) => isTask);
   return upstreams.length === 0 ? undefined : upstreams;
 }
 

@@ -26,6 +26,7 @@ import type { OverlayAttachments } from "../standalone/overlays.ts";
 import { StallReporter } from "../watchdog/stall-reports.ts";
 import { NodeDiagnosis } from "./check-node.ts";
 import { readWorkerOptions } from "./command-line.ts";
+import { followConfinement } from "./confinement.ts";
 import type { NodeContext } from "./context.ts";
 import { describeNode } from "./describe-node.ts";
 import type { ExitWatch } from "./exit-watch.ts";
@@ -89,6 +90,11 @@ export async function assembleNode(
     { stateDir, config, metrics, base: runtime.base, images: content.images, overlays },
     defaults,
   );
+  followConfinement(context, (message) => {
+    planes.plane?.handle(message);
+    planes.dataPlane.post(message);
+    standalone.confine(message);
+  });
   const diagnosis = new NodeDiagnosis({
     config,
     status: context.status,

@@ -40,6 +40,8 @@ export interface NodeStatus {
   /** The agent's session with the leader. There is none until the node is assembled. */
   session: () => Pick<WorkerInfo, "connected" | "managers">;
   isEnding: boolean;
+  /** See confinement.ts. */
+  isConfined?: boolean;
   /** True once a manager node knows of its removal, even if it could not store that. */
   isRemoved?: boolean;
 }

@@ -45,6 +45,7 @@ function listWorkerCapabilities(config: NodeConfig, restartsLocally: boolean): r
   const announced: Partial<Record<Capability, boolean>> = {
     leases: HAS_PROCFS,
     "internal-networks": HAS_PROCFS && !usesSharedLoopback(config),
+    confinement: HAS_PROCFS && !usesSharedLoopback(config),
     "local-files": config.local,
     "local-restarts": restartsLocally && !config.local,
     "live-restore": findOwnInstallation() !== undefined,

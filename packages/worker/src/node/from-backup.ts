@@ -68,6 +68,7 @@ export async function writeRestoredState(
   const plan: RestorePlan = {
     ...planRestore(config, head, now),
     ...(source.isRehearsal && { isRehearsal: true }),
+    ...(source.allowsOutbound && { allowsOutbound: true }),
     ...planOffsite(source, head, storeKey.value),
   };
   const bytes = Buffer.concat([encodeJsonHeader(plan), state]);

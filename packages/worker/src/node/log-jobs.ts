@@ -18,7 +18,7 @@ import { SyslogForwarder } from "../logs/shell/syslog-forwarder.ts";
 import type { NodeContext } from "./context.ts";
 
 export function startLogMaintenance(
-  { stateDir, config, own, clock, log, metrics }: NodeContext,
+  { stateDir, config, own, clock, log, metrics, events, status }: NodeContext,
   network: Pick<Network, "dial">,
   worker: Worker,
 ): () => void {
@@ -42,12 +42,15 @@ export function startLogMaintenance(
     directory: deps.directory,
     host: config.name,
     log,
-    tasks: () => worker.tasks().flatMap((task) => task.assignment() ?? []),
+    // In a rehearsal, the output waits in its files.
+    tasks: () =>
+      status.isConfined ? [] : worker.tasks().flatMap((task) => task.assignment() ?? []),
     hasEnded: (id) => worker.task(id)?.isTerminal() === true,
     readLogs: (request, reader) => worker.readLogs(request, reader),
   });
   forwarder.reconcile();
   worker.watchTasks(() => forwarder.reconcile());
+  events.on("trusted", () => forwarder.reconcile());
   const handover = new LogShipper({
     ...deps,
     network,

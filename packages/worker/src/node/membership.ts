@@ -52,6 +52,7 @@ import {
   resolveAddress,
 } from "./advertise.ts";
 import { checkCanListen, isForeignAddress } from "./can-listen.ts";
+import { CONFINEMENT_FILE } from "./confinement.ts";
 import { openBackupSource, writeRestoredState } from "./from-backup.ts";
 import { INGRESS_FILE } from "./ingress-file.ts";
 import { checkAddressPool, chooseDefaultPool } from "./init-settings.ts";
@@ -319,6 +320,7 @@ const CLUSTER_FILES = [
   RESTORE_FILE,
   "gossip.json",
   INGRESS_FILE,
+  CONFINEMENT_FILE,
   PRIVATE_ADDRESSES_FILE,
   RECORDING_DIRECTORY,
   "tasks",

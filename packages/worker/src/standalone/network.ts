@@ -7,6 +7,7 @@ import { isAttachmentName } from "@skein/common/model/attachment";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import type { ConfinementMessage } from "../dataplane/protocol.ts";
 import type { DnsClientConfig } from "../dns/clients.ts";
 import type { RunSpec } from "../engine/engine.ts";
 import { describeSystemError } from "../engine/process/resolve.ts";
@@ -44,6 +45,7 @@ export interface BridgeBackend {
   detach(taskId: TaskId): Promise<void>;
   /** Takes the cluster's serving table, which has the names on overlay networks. */
   setClusterRoutes(routes: readonly ServiceRoute[]): void;
+  confine(message: ConfinementMessage): void;
   /** Returns the containers whose network is lost. */
   adopt(members: readonly Member[]): Promise<readonly TaskId[]>;
   close(keep: boolean): Promise<void>;
@@ -59,6 +61,7 @@ export class StandaloneNetwork {
   readonly #proxies = new Map<TaskId, PortProxy[]>();
   /** The last pending change of each container. It may exit while it is being connected. */
   readonly #changes = new Map<TaskId, Promise<unknown>>();
+  #isConfined = false;
 
   constructor(bridges: BridgeBackend, networks: BridgeNetworkStore, overlays?: OverlayAttachments) {
     this.overlays = overlays;
@@ -89,10 +92,20 @@ export class StandaloneNetwork {
     return lost;
   }
 
+  confine(message: ConfinementMessage): void {
+    this.#isConfined = message.isConfined;
+    this.#bridges.confine(message);
+  }
+
   /** Connects a container to its networks. Called again when its names or networks change. */
   async attach(record: ContainerRecord): Promise<Partial<RunSpec>> {
-    if (record.endpoints === undefined) return {};
-    return this.#serialize(record.taskId, () => this.#attach(record));
+    const { taskId, endpoints, image } = record;
+    if (endpoints !== undefined) return this.#serialize(taskId, () => this.#attach(record));
+    if (image === undefined || !this.#isConfined) return {};
+    throw new Error(
+      "a rehearsal gives no container its node's network; use another network, or run: " +
+        "skein swarm update --allow-outbound",
+    );
   }
 
   /** The record, with the addresses that the container has on overlay networks. */

@@ -67,6 +67,7 @@ export class StandaloneRuntime {
   readonly overlays: Pick<OverlayAttachments, "find"> | undefined;
   /** Builds use the inner network of these containers. */
   readonly openBuildNetwork: StandaloneOptions["openBuildNetwork"];
+  readonly confine: StandaloneOptions["wiring"]["confine"];
   readonly output: Pick<StandaloneOutput, "hold" | "readLogs">;
   readonly #deps: StandaloneContainerDeps;
   readonly #records: ContainerStore;
@@ -100,6 +101,7 @@ export class StandaloneRuntime {
     this.networks = options.networks;
     this.overlays = options.wiring.overlays;
     this.openBuildNetwork = options.openBuildNetwork;
+    this.confine = (message) => options.wiring.confine(message);
     this.output = this.#deps.output;
     // Keeps the images unpacked even after `close`: containers keep running across `swarm init`.
     options.images.hold(() => {

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { getLabelDefault } from "@skein/common/model/labels/read";
+import { describeRehearsal } from "@skein/common/model/rehearsal";
 import type { BackupContents } from "@skein/common/system/backup/backup-file";
 import { readBackup, writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
@@ -34,11 +35,17 @@ interface BackupFlags extends BackupScheduleFlags, OffsiteFlags {
   readonly verify?: boolean;
   readonly status?: boolean;
   readonly force?: boolean;
+  readonly allowOutbound?: boolean;
 }
 
 export const PASSPHRASE_FILE_OPTION = [
   "--passphrase-file <file>",
   "Read the passphrase from a file (default: SKEIN_BACKUP_PASSPHRASE, or a prompt)",
+] as const;
+
+export const ALLOW_OUTBOUND_OPTION = [
+  "--allow-outbound",
+  "Let a rehearsal's containers connect outside, and its plain processes start",
 ] as const;
 
 export function addBackupCommands(program: SkeinCommand): void {
@@ -85,6 +92,7 @@ export function addBackupCommands(program: SkeinCommand): void {
   program
     .subcommand("restore <file>", "Restore a backup as a new local cluster")
     .option(...PASSPHRASE_FILE_OPTION)
+    .option(...ALLOW_OUTBOUND_OPTION)
     .examples(
       "skein restore cluster.bak --cluster again",
       "skein up --cluster again",
@@ -179,8 +187,9 @@ async function restore(path: string, flags: BackupFlags): Promise<void> {
   const stateDir = resolveNewStateDir(flags, what);
   const own = flags.stateDir === undefined ? "default" : backup.head.cluster.name;
   const name = flags.cluster ?? own;
-  const restored = await restoreLocalCluster(backup, { stateDir, name, directory: resolve(".") });
-  const file = orFail(restored, what);
+  const allowsOutbound = flags.allowOutbound === true;
+  const options = { stateDir, name, directory: resolve("."), allowsOutbound };
+  const file = orFail(await restoreLocalCluster(backup, options), what);
   if (flags.json === true) {
     return printJson({
       ...summarizeBackup(backup, path),
@@ -193,15 +202,15 @@ async function restore(path: string, flags: BackupFlags): Promise<void> {
   const named = flags.cluster === undefined ? "" : ` --cluster ${flags.cluster}`;
   const placed = flags.stateDir === undefined ? "" : ` --state-dir ${flags.stateDir}`;
   print(`To start it, run: skein up${named}${placed}`);
-  if (backup.head.offsite !== undefined) printRehearsalNotice(`${named}${placed}`);
+  if (backup.head.offsite !== undefined) printRehearsalNotice(allowsOutbound, `${named}${placed}`);
 }
 
 /** `flags` select the cluster. */
-export function printRehearsalNotice(flags: string): void {
-  printNotice(
-    "This is a rehearsal: it writes no backups, runs no jobs, sends no alerts and orders no " +
-      "certificates. Its services do run, with their real secrets.",
-  );
+export function printRehearsalNotice(allowsOutbound: boolean, flags = ""): void {
+  printNotice(`This is a rehearsal: ${describeRehearsal(!allowsOutbound)}.`);
+  if (!allowsOutbound) {
+    printNotice(`To let its services out, run: skein swarm update --allow-outbound${flags}`);
+  }
   printNotice(`To replace the original with it, run: skein swarm update --end-rehearsal${flags}`);
 }
 

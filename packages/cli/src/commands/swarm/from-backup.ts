@@ -9,7 +9,7 @@ import { printMigrations } from "../resource/volume-migrations.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseTimeFlag } from "../shared/flag-parsers.ts";
 import { CommandError, orFail } from "../shared/target.ts";
-import { PASSPHRASE_FILE_OPTION, printRehearsalNotice } from "./backup.ts";
+import { ALLOW_OUTBOUND_OPTION, PASSPHRASE_FILE_OPTION, printRehearsalNotice } from "./backup.ts";
 import { readPassphraseCandidates } from "./passphrase.ts";
 import type { OffsiteRestoreFlags } from "./restore-offsite.ts";
 import type { RestoreReport } from "./restore-report.ts";
@@ -17,6 +17,7 @@ import type { RestoreReport } from "./restore-report.ts";
 export interface FromBackupFlags extends OffsiteRestoreFlags {
   readonly fromBackup?: string;
   readonly rehearsal?: boolean;
+  readonly allowOutbound?: boolean;
 }
 
 export function addFromBackupOptions(command: SkeinCommand): SkeinCommand {
@@ -29,7 +30,8 @@ export function addFromBackupOptions(command: SkeinCommand): SkeinCommand {
     .option("--credentials-file <file>", "Credentials for an S3 or SFTP destination")
     .option("--backup-cluster <id>", "The cluster to restore, if several use the destination")
     .option("--backup-time <time>", "Use the backups as of this time or age", parseTimeFlag)
-    .option("--rehearsal", "Restore without backups, jobs, alerts and certificate orders");
+    .option("--rehearsal", "Restore for practice, without touching anything outside")
+    .option(...ALLOW_OUTBOUND_OPTION);
 }
 
 /** Calls `create` with the request's `Backup`. The node reads the file, and gets only its key. */
@@ -38,7 +40,7 @@ export async function createWithBackup(
   flags: FromBackupFlags,
   create: (backup?: BackupSource) => Promise<unknown>,
 ): Promise<{ readonly nodeId: unknown; readonly report?: RestoreReport }> {
-  const { fromBackup: source, rehearsal } = flags;
+  const { fromBackup: source, rehearsal, allowOutbound = false } = flags;
   const isDestination =
     source !== undefined && (isRemoteDestination(source) || isDirectory(source));
   if (
@@ -50,13 +52,20 @@ export async function createWithBackup(
         "destination\nUse --from-backup with s3:URL, sftp:USER@HOST:/PATH or a directory.",
     );
   }
+  if (allowOutbound && rehearsal !== true) {
+    throw new CommandError(
+      "Cannot create a cluster: --allow-outbound is for a rehearsal\nAdd --rehearsal, or omit it.",
+    );
+  }
   if (source === undefined) {
     if (rehearsal !== true) return { nodeId: await create() };
     throw new CommandError("Cannot create a rehearsal without a backup\nAdd --from-backup.");
   }
   const restore = async (backup: BackupSource): Promise<unknown> => {
-    const nodeId = await create(rehearsal === true ? { ...backup, isRehearsal: true } : backup);
-    if (rehearsal === true) printRehearsalNotice("");
+    if (rehearsal !== true) return create(backup);
+    const outbound = allowOutbound && { allowsOutbound: allowOutbound };
+    const nodeId = await create({ ...backup, isRehearsal: true, ...outbound });
+    printRehearsalNotice(allowOutbound);
     return nodeId;
   };
   if (isDestination) {

@@ -25,6 +25,7 @@ import {
   printText,
 } from "../shared/target.ts";
 import { type AcmeFlags, addAcmeOptions, toAcmeLabels } from "./acme.ts";
+import { ALLOW_OUTBOUND_OPTION } from "./backup.ts";
 import {
   addFromBackupOptions,
   createWithBackup,
@@ -62,6 +63,7 @@ interface UpdateFlags extends GlobalFlags, AcmeFlags, IngressFlags, SettingFlags
   readonly taskHistoryLimit?: number;
   readonly autolock?: string;
   readonly endRehearsal?: boolean;
+  readonly allowOutbound?: boolean;
 }
 
 const NAME = ["--name <name>", "Name of the cluster in status, alerts and the dashboard"] as const;
@@ -170,7 +172,8 @@ function addSettings(swarm: SkeinCommand): void {
         "Require an unlock key after a manager's machine restarts",
       ).choices(["true", "false"]),
     )
-    .option("--end-rehearsal", "Let a rehearsal run jobs, back up, alert and order certificates")
+    .option(...ALLOW_OUTBOUND_OPTION)
+    .option("--end-rehearsal", "Turn a rehearsal into an ordinary cluster")
     .examples("skein swarm update --cert-expiry 720h", "skein swarm update --publish-addr all")
     .run(update);
   swarm
@@ -294,6 +297,7 @@ async function update(flags: UpdateFlags): Promise<void> {
       ...toLabels(flags),
       ...toAcmeLabels(flags),
       ...toIngressLabels(flags),
+      ...(flags.allowOutbound === true && { "skein.rehearsal.outbound": "true" }),
       ...(flags.endRehearsal === true && { "skein.rehearsal": "false" }),
     },
     ca,

@@ -164,6 +164,7 @@ export const LABELS = {
 
   "skein.name": { on: "cluster" },
   "skein.rehearsal": { on: "cluster", ...SWITCH, isLenient: true },
+  "skein.rehearsal.outbound": { on: "cluster", ...SWITCH, isLenient: true },
   "skein.images.prune-after": {
     on: "cluster",
     parse: parseImagePruneDelay,

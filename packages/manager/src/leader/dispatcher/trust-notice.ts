@@ -6,6 +6,7 @@ import { UNLOCK_KEY_ID } from "@skein/common/model/secret";
 import type { ClusterTrust } from "@skein/common/model/trust";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { SecretDecryptor } from "../../store/open-secret.ts";
+import { isConfined } from "../../store/rehearsal.ts";
 import type { ClusterView, RowChange } from "../../store/view.ts";
 import type { ConnectionTable, LiveConnection } from "./connection-table.ts";
 
@@ -35,6 +36,7 @@ export function buildCaUpdate(
     clients: clients ?? [],
     ...(publishAddresses && { publishAddresses }),
     ...ingressField(view, node),
+    ...(isConfined(view) && { isConfined: true }),
     ...unlockKeyField(trust, isManager, open),
   };
 }

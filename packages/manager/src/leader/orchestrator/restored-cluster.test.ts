@@ -1,3 +1,4 @@
+import { must } from "@skein/common/assert";
 import { clusterId, logIndex, nodeId, secretId, sessionId } from "@skein/common/ids";
 import { BACKUP_PASSPHRASE_SECRET } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
@@ -6,15 +7,19 @@ import type { RestorePlan } from "@skein/common/wire/backup";
 import { expect } from "chai";
 import { CertificateOrders } from "../../acme/orders.ts";
 import { findRehearsalProblems } from "../../api/status/rehearsal-problems.ts";
+import { findServiceProblems } from "../../api/status/service-problems.ts";
 import { listBackupVolumes } from "../../backups/backup-volumes.ts";
 import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
 import { readBackupPlan } from "../../store/backups/schedule.ts";
 import { findStoreViolations } from "../../store/invariants.ts";
 import { nodeName } from "../../store/node-name.ts";
+import { explainRehearsalHold, isConfined } from "../../store/rehearsal.ts";
 import { describeNode } from "../../store/testing.ts";
+import { listMachineNeeds } from "../scheduler/machine-needs.ts";
 import { SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 
 const HOUR = 3_600_000;
+const DIGEST = `sha256:${"a".repeat(64)}`;
 const SEALED = { key: "k", box: new Uint8Array([1]) };
 const JOB = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
 const SCHEDULES = { "skein.backup.schedule": "@daily", "skein.backup.offsite": "@hourly" };
@@ -225,6 +230,9 @@ describe("the scheduled jobs of a restored cluster", () => {
 describe("a rehearsal", () => {
   function rehearse(prepare: (sim: SmallCluster) => void = () => undefined): SmallCluster {
     const sim = createOriginal();
+    const variants = [{ platform: "linux/amd64", manifest: DIGEST, config: DIGEST, bytes: 1 }];
+    const image = { id: DIGEST, names: ["box:1"], origins: [], variants, blobs: [] };
+    sim.apply({ kind: "change-images", change: { action: "put", image } });
     prepare(sim);
     restore(sim, { isRehearsal: true });
     sim.converge();
@@ -267,6 +275,76 @@ describe("a rehearsal", () => {
     sim.converge();
     expect(sim.describe("theirs")).to.deep.equal(["theirs.0 - orphaned"]);
     expect(sim.describe("ours")).to.deep.equal(["ours.0 a2 running"]);
+  });
+
+  describe("is confined", () => {
+    const plain = taskSpec().process;
+    const box = { ...plain, image: `box:1@${DIGEST}` };
+    const nfs = { kind: "volume", source: "s", target: "/s", storage: "network" } as const;
+    const oneOff = { mode: JOB, labels: { "skein.one-off": "db" } };
+    const restart = { condition: "none" } as const;
+    const allow = (sim: SmallCluster) => setLabels(sim, { "skein.rehearsal.outbound": "true" });
+    const hold = (sim: SmallCluster, name: string) =>
+      explainRehearsalHold(sim.view, must(sim.tasks(name)[0], name));
+
+    for (const [reason, task] of [
+      ["plain process", { process: plain }],
+      ["node's network", { process: box, hostNetwork: true }],
+      ["node's network", { process: { ...box, labels: { "skein.network": "host" } } }],
+      ["file server", { process: { ...box, mounts: [nfs] } }],
+    ] as const) {
+      for (const lift of [allow, end]) {
+        it(`and holds a task for its ${reason}, until ${lift.name}`, () => {
+          const sim = rehearse((old) => old.create("app", { task }));
+          expect(sim.task("app", 1).status.error).to.include(reason);
+          expect(findRehearsalProblems(sim.view)[0]?.problem).to.match(/Held: app\b/);
+          expect(findServiceProblems(sim.view, sim.service("app"), sim.view.time)).to.deep.equal(
+            [],
+          );
+          lift(sim);
+          sim.converge();
+          expect(hold(sim, "app")).to.equal(undefined);
+          expect(sim.task("app", 1).status.error ?? "").not.to.include("rehearsal");
+        });
+      }
+    }
+
+    it("and lets a read-only mount and a confined one-off container start", () => {
+      const sim = rehearse();
+      sim.create("reader", { task: { process: { ...box, mounts: [{ ...nfs, readOnly: true }] } } });
+      sim.create("once", { ...oneOff, task: { restart, process: box } });
+      sim.create("open", { ...oneOff, task: { restart, process: box, hostNetwork: true } });
+      sim.converge();
+      expect([hold(sim, "reader"), hold(sim, "once")]).to.deep.equal([undefined, undefined]);
+      expect(hold(sim, "open")).to.include("--allow-outbound");
+    });
+
+    it("and gives no container to a worker that cannot confine it", () => {
+      const { view } = rehearse();
+      const listUnmet = (...namespaces: string[]) => {
+        const node = must(view.nodes.list()[0], "a node");
+        const described = { ...node, description: { ...node.description, namespaces } };
+        const needs = listMachineNeeds(view, { ...taskSpec(), process: box });
+        return needs.filter((need) => !need.isMet(described)).map(({ name }) => name);
+      };
+      expect(listUnmet("images", "internal-networks")).to.deep.equal(["confinement"]);
+      expect(listUnmet("images", "confinement")).to.deep.equal([]);
+    });
+
+    it("even if the original once allowed outbound connections", () => {
+      expect(isConfined(rehearse(allow).view)).to.equal(true);
+    });
+
+    it("unless the restore allows outbound connections, and then still holds jobs", () => {
+      const sim = createOriginal();
+      sim.create("job", { mode: JOB });
+      sim.create("app");
+      sim.converge();
+      restore(sim, { isRehearsal: true, allowsOutbound: true });
+      sim.converge();
+      expect(sim.task("app", 1).status.state).to.equal("running");
+      expect(sim.task("job", 0).status.error).to.equal("held: the cluster is a rehearsal");
+    });
   });
 
   it("writes no backups and orders no certificate", () => {

@@ -17,6 +17,7 @@ import {
   NOT_ISOLATED_TEXT,
   wantsOwnNetwork,
 } from "@skein/common/model/task-network";
+import { ALLOW_OUTBOUND_COMMAND, isConfined } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 export interface MachineNeed {
@@ -40,6 +41,7 @@ export function listMachineNeeds(view: ClusterView, spec: TaskSpec): readonly Ma
     isImage ? needContainers(hasOwnNetwork) : hasOwnNetwork && OWN_NETWORK,
     ...listCapabilityNeeds(spec),
     needIsolation(view, spec, hasOwnNetwork),
+    isImage && isConfined(view) && CONFINEMENT,
   ].flatMap((need) => need || []);
 }
 
@@ -117,6 +119,12 @@ function findNetworkFault(node: Node): string | undefined {
 function needCapability(name: Capability, lack: string, note: string): MachineNeed {
   return { name, lack, note, isMet: (node) => hasCapability(node, name) };
 }
+
+const CONFINEMENT = needCapability(
+  "confinement",
+  "a rehearsal cannot block outbound connections",
+  `upgrade Skein there, or run ${ALLOW_OUTBOUND_COMMAND}`,
+);
 
 function listCapabilityNeeds(spec: TaskSpec): readonly (MachineNeed | false)[] {
   const { mounts = [] } = spec.process;

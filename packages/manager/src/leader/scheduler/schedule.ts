@@ -14,7 +14,6 @@
  */
 
 import { compareIds, type ServiceId } from "@skein/common/ids";
-import { isOneOffJob } from "@skein/common/model/one-off";
 import { isSingleton } from "@skein/common/model/singleton";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -22,7 +21,7 @@ import type { StoreTime } from "@skein/common/time";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { nodeName } from "../../store/node-name.ts";
-import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
+import { explainRehearsalHold } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { explainHandoverWait } from "../orchestrator/handover.ts";
 import { VolumePlacer } from "../volumes/placement.ts";
@@ -60,7 +59,7 @@ export function scheduleTasks(context: ControllerContext): ControllerDecision {
       if (remaining === 0) break;
       const service = context.view.services.get(group.first.serviceId);
       const reason =
-        explainRehearsalWait(context.view, group.first) ??
+        explainRehearsalHold(context.view, group.first) ??
         explainDependencyWait(context.view, service) ??
         explainSingletonWait(context.view, group.first) ??
         explainHandoverWait(context.view, group.first) ??
@@ -185,13 +184,6 @@ function groupTasks({ view }: ControllerContext, pending: readonly Task[]): read
 
 function compareFirst(a: Task, b: Task): number {
   return compareIds(a.serviceId, b.serviceId) || a.taskIndex - b.taskIndex;
-}
-
-/** `skein service run` still works in a rehearsal, so that the user can check the data. */
-function explainRehearsalWait(view: ClusterView, task: Task): string | undefined {
-  if (task.iteration === undefined || !isRehearsal(view)) return undefined;
-  const spec = view.services.get(task.serviceId)?.spec;
-  return spec !== undefined && isOneOffJob(spec) ? undefined : `held: ${REHEARSAL_REASON}`;
 }
 
 /**

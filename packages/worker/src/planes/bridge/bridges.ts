@@ -15,6 +15,7 @@ import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
 import { systemClock } from "@skein/common/system/system-clock";
 import { systemRandom } from "@skein/common/system/system-random";
 import { getGatewayAddress } from "../../agent/address.ts";
+import type { ConfinementMessage } from "../../dataplane/protocol.ts";
 import { DnsClients, type DnsDecision } from "../../dns/clients.ts";
 import type { DnsQuestion } from "../../dns/message.ts";
 import { DnsNameTable, IDENTITY_ADDRESS_MAPPER } from "../../dns/name-table.ts";
@@ -118,6 +119,11 @@ export class BridgeNetworks {
     this.#filter?.setRoutes(routes);
   }
 
+  confine(message: ConfinementMessage): void {
+    this.#dnsClients.isConfined = message.isConfined;
+    this.#plane.handle(message);
+  }
+
   /** Connects to the container as `client`. The socket is paused and allows half-open use. */
   connect(taskId: TaskId, port: number, client?: string): Promise<Socket> {
     const member = this.#members.get(taskId);
@@ -184,7 +190,7 @@ export class BridgeNetworks {
     for (const member of members) {
       const link = toTaskNetworkConfig(member);
       if (link === undefined) continue;
-      this.#dnsClients.set(link.address, { networks: link.networks, ...member.dns });
+      this.#dnsClients.set(link.address, { ...link, ...member.dns });
       this.#overlayClients.set(link.address, { networks: member.overlays ?? [], ...member.dns });
     }
   }

@@ -51,7 +51,7 @@ async function attachBuild(deps: Deps, options: BuildOptions): Promise<BuildNetw
   try {
     const subnet = `${address}/32`;
     const networks = [{ id: deriveHexId(subnet), subnet, address, internal: false, names: [] }];
-    const attached = await deps.bridges.attach({ taskId, networks });
+    const attached = await deps.bridges.attach({ taskId, networks, isBuild: true });
     const path = must(attached.networkNamespace, "the network of a build");
     const user = attached.userNamespace;
     const relays = await listProxyRelays(options);

@@ -27,6 +27,7 @@ export interface BridgeMember {
   /** Its overlay networks, whose names it may resolve too. */
   readonly overlays?: readonly AttachedNetwork[];
   readonly dns?: Omit<DnsClientConfig, "networks">;
+  readonly isBuild?: true;
 }
 
 /**
@@ -36,6 +37,7 @@ export interface BridgeMember {
 export function toTaskNetworkConfig({
   taskId,
   networks,
+  isBuild,
 }: BridgeMember): Omit<TaskNetworkConfig, "draining"> | undefined {
   const main = networks.find(({ internal }) => !internal) ?? networks[0];
   if (main === undefined) return undefined;
@@ -44,6 +46,7 @@ export function toTaskNetworkConfig({
     taskId,
     address: main.address,
     ...(mac && { mac }),
+    ...(isBuild && { isBuild }),
     networks: networks.map(({ id, subnet, address, internal, ipv6, linkLocal, mtu }) => ({
       networkId: networkId(id),
       subnet,

@@ -95,6 +95,8 @@ export interface TaskNetworkConfig {
   readonly networks: readonly TaskNetwork[];
   /** The address of its interface. Default: `TASK_MAC`. */
   readonly mac?: string;
+  /** A build keeps its outbound access on a confined node, as a pull does. */
+  readonly isBuild?: true;
   /** A draining task gets no new connections. */
   readonly draining: boolean;
 }
@@ -117,6 +119,8 @@ export interface NftRulesInput {
   /** The addresses on which published ports listen. Absent: the node's address. */
   readonly listenAddresses?: readonly string[];
   readonly ingress?: IngressSettings | undefined;
+  /** Every task is treated like one on internal networks. */
+  readonly isConfined?: boolean;
   /** The kernel has CONFIG_NF_CONNTRACK_TIMEOUT. Those of Raspberry Pi OS and WSL may lack it. */
   readonly hasCtTimeout?: boolean;
   /** Absent in an inner network. */

@@ -143,7 +143,7 @@ function buildNftTaskSets(input: NftRulesInput): readonly string[] {
     return listTaskAddresses(task).map((address) => `"${device}" . ${address}`);
   });
   const inner = tasks
-    .filter(({ networks }) => isInternalOnly(networks))
+    .filter(({ networks, isBuild }) => isInternalOnly(networks) || (input.isConfined && !isBuild))
     .map(({ taskId }) => `"${taskInterfaceName(node.id, taskId)}"`);
   const encrypted = listEncryptedNetworks(input).flatMap(({ subnet = [] }) => subnet);
   return [

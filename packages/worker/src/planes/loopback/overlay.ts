@@ -128,6 +128,7 @@ export class OverlayServices {
     else if (message.kind === "task") this.#task(message.task);
     else if (message.kind === "task-gone") this.#gone(message.taskId);
     else if (message.kind === "hosts") this.#dnsSources.setNodes(message.hosts);
+    else if (message.kind === "confinement") this.#dnsClients.isConfined = message.isConfined;
     else if (message.kind === "scrape") {
       this.#options.metrics.gauge("skein_vip_ports", this.#server.count());
     }

@@ -28,8 +28,8 @@ export class LazyNetworkPlane implements NetworkPlane {
   readonly #attached = new Set<TaskId>();
   #plane: RootlessPlane | undefined;
   #creating: Promise<RootlessPlane> | undefined;
-  #hosts: MessageToDataPlane | undefined;
-  #routes: MessageToDataPlane | undefined;
+  /** The latest message of each kind that a new network needs. */
+  readonly #settings = new Map<string, MessageToDataPlane>();
   #report: (report: FramedReport) => void = () => undefined;
   #reportRuns: (runs: readonly TaskRun[]) => void = () => undefined;
   #lost: (taskId: TaskId) => void = () => undefined;
@@ -102,8 +102,8 @@ export class LazyNetworkPlane implements NetworkPlane {
   }
 
   handle(message: MessageToDataPlane): void {
-    if (message.kind === "hosts") this.#hosts = message;
-    if (message.kind === "routes") this.#routes = message;
+    const isSetting = ["confinement", "hosts", "routes"].includes(message.kind);
+    if (isSetting) this.#settings.set(message.kind, message);
     if (message.kind === "task") {
       const { taskId, hostAddress } = message.task;
       if (sharesNodeNetwork(hostAddress)) return;
@@ -161,8 +161,7 @@ export class LazyNetworkPlane implements NetworkPlane {
 
   #use(plane: RootlessPlane): void {
     this.#plane = plane;
-    if (this.#hosts !== undefined) plane.handle(this.#hosts);
-    if (this.#routes !== undefined) plane.handle(this.#routes);
+    for (const message of this.#settings.values()) plane.handle(message);
   }
 
   /**

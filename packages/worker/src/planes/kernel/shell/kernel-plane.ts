@@ -107,6 +107,7 @@ export class KernelPlane implements NetworkPlane {
   #routes: readonly ServiceRoute[] | undefined;
   #publishAddresses: PublishAddresses | undefined;
   #ingress: IngressSettings | undefined;
+  #isConfined = false;
   #hosts: readonly string[] = [];
   #privateAddresses: readonly PrivateAddress[] = [];
   #mtu = 0;
@@ -242,6 +243,7 @@ export class KernelPlane implements NetworkPlane {
       this.#publishAddresses = message.publishAddresses;
       this.#ingress = message.ingress;
     } else if (message.kind === "hosts") this.#hosts = message.hosts;
+    else if (message.kind === "confinement") this.#isConfined = message.isConfined;
     else return;
     void this.#run();
   }
@@ -344,6 +346,7 @@ export class KernelPlane implements NetworkPlane {
         routes,
         listenAddresses,
         ingress: this.#ingress,
+        isConfined: this.#isConfined,
         hasCtTimeout: this.#hasCtTimeout,
       });
     } catch (error) {
