@@ -6,11 +6,17 @@ import type { VolumeSet } from "@skein/common/model/volume-set";
 import { findCaptureFault } from "../leader/volumes/sets/attempts.ts";
 import { findBackupSource, getOffsitePlan, isOptedOut } from "../leader/volumes/sets/coverage.ts";
 import { explainNoCoverage } from "../leader/volumes/sets/groups.ts";
-import { findSetOfCopy, listCopyKeys, listSetTasks } from "../leader/volumes/sets/members.ts";
-import { explainUnpromotable } from "../leader/volumes/sets/standbys.ts";
+import {
+  findSetOfCopy,
+  listCopyKeys,
+  listSetServices,
+  listSetTasks,
+} from "../leader/volumes/sets/members.ts";
+import { explainBarredStandby, explainSameDisk } from "../leader/volumes/sets/standby-place.ts";
 import type { ClusterView } from "../store/view.ts";
 import { listVolumeServices, listWritableSources } from "../store/volumes/mounts.ts";
 import { describePlace } from "../store/volumes/place.ts";
+import { isFailoverJob } from "../store/volumes/policy.ts";
 import { decideBackupState, isVolumeSaved } from "./backup-state.ts";
 import { type DataPlace, listDeclaredMounts, listReportedMounts } from "./mount-list.ts";
 
@@ -73,12 +79,11 @@ function addCopies(
 ): OffsiteVolume {
   const { owner, standby, offsite } = set;
   const snapshot = standby?.volumes?.includes(item.name) && standby.snapshot;
-  const unpromotable = explainUnpromotable(view, set);
   const notes = [
     item.reason,
     describeLoss(set, wall),
-    unpromotable && `its standby cannot be promoted: ${unpromotable}`,
-    snapshot && standby?.nodeId === owner?.nodeId && "its standby is on the same disk; add a node",
+    explainBarredStandby(view, set)?.join("\n"),
+    snapshot && standby?.nodeId === owner?.nodeId && explainSameDisk(view, set),
   ];
   const reason = notes.filter(Boolean).join("\n");
   const stored = item.state === "ok" ? offsite?.stored : undefined;
@@ -102,7 +107,7 @@ export function describeLoss({ offsiteLoss: loss }: VolumeSet, wall: number): st
 function describeBackup(view: ClusterView, set: VolumeSet, name: string): OffsiteItem {
   const plan = getOffsitePlan(view);
   if (plan === undefined) return { state: "off" };
-  return decideBackupState({
+  const item = decideBackupState({
     set,
     volume: name,
     planId: plan.id,
@@ -110,6 +115,19 @@ function describeBackup(view: ClusterView, set: VolumeSet, name: string): Offsit
     canCapture: findCaptureFault(view, set) === undefined,
     deferral: explainDeferral(view, set),
   });
+  const remedy = item.state === "failed" && adviseDownOwner(view, set);
+  return remedy ? { ...item, reason: `${item.reason}\n${remedy}` } : item;
+}
+
+/** What gets a set backed up again while its own node is down. Another attempt would not. */
+export function adviseDownOwner(view: ClusterView, set: VolumeSet): string | undefined {
+  const owner = set.owner && describePlace(view, set.owner);
+  if (owner?.nodeState !== "down") return undefined;
+  const job = listSetServices(view, set).find(({ spec }) => isFailoverJob(view, spec));
+  const other = job
+    ? `run its job on another node: skein service run ${job.spec.name}`
+    : "recover the volume as skein status says";
+  return `bring ${owner.node} back, or ${other}`;
 }
 
 /** Why a backup that is due does not begin. */

@@ -138,9 +138,14 @@ interface Job {
 /** Copies the task's output until the task ends, and returns its exit code. */
 async function followJob(job: Job): Promise<number> {
   const deadline = performance.now() + PLACEMENT_TIMEOUT_MS;
+  let shown: string | undefined;
   const started = await waitForTask(job, ({ NodeID, Status }) => {
     if (NodeID === undefined && performance.now() > deadline) {
       throw new CommandError(`Cannot ${job.what}: ${Status.Err ?? "no node took the task"}`);
+    }
+    if (NodeID === undefined && Status.Err && Status.Err !== shown) {
+      shown = Status.Err;
+      printNotice(`The task has no node yet: ${shown}`);
     }
     return Status.State === "running" || ENDED_STATES.includes(Status.State);
   });

@@ -49,7 +49,7 @@ const UNCHANGED_MS_MAX = 15 * 60_000;
 
 const COSTS = `Every named volume that is written gets a standby, from which it is backed up:
 - Each snapshot pauses the volume's tasks, by default for at most 2 s.
-- The standby takes as much disk as the volume, on another node if there is one.
+- The standby takes as much disk as the volume, on another node if its tasks may run there.
 - After a reboot, those tasks wait for a leader.
 To opt out, label a service skein.backup.uncovered=ignore, or use --coverage labeled.`;
 const UNUSED_STANDBYS =

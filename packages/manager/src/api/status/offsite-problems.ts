@@ -7,7 +7,12 @@ import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { isStoppedByWriter } from "../../backups/backup-state.ts";
-import { describeLoss, explainDeferral, listDataPlaces } from "../../backups/data-list.ts";
+import {
+  adviseDownOwner,
+  describeLoss,
+  explainDeferral,
+  listDataPlaces,
+} from "../../backups/data-list.ts";
 import { acceptsLoss, type DataPlace, listReportedMounts } from "../../backups/mount-list.ts";
 import {
   findLastUpload,
@@ -65,7 +70,7 @@ export function findOffsiteProblems(view: ClusterView, wall: number): readonly C
       offsiteFailure?.error ?? (item.state === "failed" && !snapshotFailure && item.reason);
     if (error) {
       const text = `the off-site backup of its copy on ${node} failed: ${error}`;
-      problems.push(toProblem("offsite-failed", subject, text));
+      problems.push(toProblem("offsite-failed", subject, text, adviseDownOwner(view, set)));
     }
     addHistory(subject, {
       // While snapshots fail, each backup only confirms the same old one.

@@ -8,7 +8,7 @@ import { getSlotServices } from "../../leader/volumes/select-copies.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listDataUsers } from "../../store/volumes/binds.ts";
 import { getCopyNodeName, isCopyWanted, listCopies } from "../../store/volumes/copies.ts";
-import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
+import { isFailoverJob, isPinnedToVolumes } from "../../store/volumes/policy.ts";
 
 /** Lists the copies of one volume, or of all. A bind source is listed only if it is asked for. */
 export function buildVolumeList(view: ClusterView, only?: string): VolumeList {
@@ -16,7 +16,7 @@ export function buildVolumeList(view: ClusterView, only?: string): VolumeList {
   const names = only === undefined ? listAll() : [only];
   const pinned = view.services
     .list()
-    .filter(({ removed, spec }) => !removed && followsCopies(spec));
+    .filter(({ removed, spec }) => !removed && (followsCopies(spec) || isFailoverJob(view, spec)));
   return {
     copies: [...new Set(names)].sort().flatMap((name) => describeCopies(view, name)),
     pinnedServices: listNames(pinned.map(({ spec }) => spec)),

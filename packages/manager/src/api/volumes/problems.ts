@@ -6,6 +6,7 @@ import { classifyProblem } from "@skein/common/model/problem-kinds";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { hasErrorCode, type Task, taskName } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
+import { isFailoverRun } from "../../leader/volumes/failover-jobs.ts";
 import { listAwaitedCopies } from "../../leader/volumes/restore-waits.ts";
 import { getSlotServices, selectCopies } from "../../leader/volumes/select-copies.ts";
 import { findSetOfCopy } from "../../leader/volumes/sets/members.ts";
@@ -31,7 +32,7 @@ export function findVolumeProblem(
   task: Task,
   wall?: number,
 ): Advice | undefined {
-  if (!isActiveTask(task)) return undefined;
+  if (!isActiveTask(task) || isFailoverRun(view, task)) return undefined;
   return describeAwaited(view, task) ?? describeSeparation(view, task, wall);
 }
 

@@ -11,9 +11,10 @@ import type { ControllerContext, ControllerDecision } from "../../store/decision
 import type { ClusterView } from "../../store/view.ts";
 import { createCopy, listOwnCopies } from "../../store/volumes/copies.ts";
 import { listTaskVolumes } from "../../store/volumes/mounts.ts";
-import { isStatefulService } from "../../store/volumes/policy.ts";
+import { isFailoverJob, isStatefulService } from "../../store/volumes/policy.ts";
 import { addSlots, hasTaskStarted } from "../../store/volumes/writes.ts";
 import { listActiveServices, listSlotStates } from "../orchestrator/slot-state.ts";
+import { planJobCopies } from "./failover-jobs.ts";
 
 /** Copies claimed in one run. Their commands cause the next run. */
 const RUN_CLAIMS_MAX = 100;
@@ -42,7 +43,10 @@ export function claimVolumes({ view, wall }: ControllerContext): ControllerDecis
     }
   }
   const due = [...claims.values()].slice(0, RUN_CLAIMS_MAX);
-  return { commands: due.map((claim) => planClaim(view, wall, claim)) };
+  const ofJobs = listActiveServices(view)
+    .filter(({ spec }) => isFailoverJob(view, spec))
+    .flatMap(({ spec }) => planJobCopies(view, spec) ?? []);
+  return { commands: [...due.map((claim) => planClaim(view, wall, claim)), ...ofJobs] };
 }
 
 function listUnclaimedVolumes(view: ClusterView, task: Task): readonly string[] {

@@ -33,6 +33,7 @@ import {
 } from "../scheduler/place-group.ts";
 import type { PlacementTracker, TaskPlacement } from "../scheduler/placement-tracker.ts";
 import { listBindPreferences, type NodeTest } from "./bind-preferences.ts";
+import { isFailoverRun } from "./failover-jobs.ts";
 import type { CopyChoices, CopyLookup } from "./select-copies.ts";
 import {
   keepsReplicasTogether,
@@ -81,7 +82,7 @@ export class VolumePlacer {
         .flatMap((id) => nodes.get(id) ?? [])
         .find((row) => passesFilters(pipeline, row) && !this.#findObstacle(task, row.info.id));
       if (candidate) placements.push(...this.#record([this.#tracker.place(task, candidate)]));
-      else (choices.length > 0 ? this.#waiting : free).push(task);
+      else (choices.length > 0 && !isFailoverRun(view, task) ? this.#waiting : free).push(task);
     }
     const [first] = free;
     if (first === undefined) return placements;

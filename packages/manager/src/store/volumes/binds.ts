@@ -9,7 +9,7 @@ import type { ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { VOLUME_NAME_MAX } from "@skein/common/model/volume";
 import type { ClusterView } from "../view.ts";
 import { listTaskVolumes, listVolumeServices, type MountingTask } from "./mounts.ts";
-import { findOwnerSpec, isTaskPinned } from "./policy.ts";
+import { findOwnerSpec, isFailoverJob, isTaskPinned } from "./policy.ts";
 
 /** The label's paths of which `task` mounts the whole, a part, or a parent. */
 export function listServiceBinds(
@@ -52,7 +52,9 @@ export function listTaskData(view: ClusterView, task: MountingTask): readonly st
 
 /** Those of them that decide where the task runs. */
 export function listPinningData(view: ClusterView, task: MountingTask): readonly string[] {
-  return isTaskPinned(view, task) ? listTaskData(view, task) : listTaskBinds(view, task);
+  const spec = task.spec.process.mounts && findOwnerSpec(view, task);
+  const followsData = isTaskPinned(view, task) || (spec && isFailoverJob(view, spec));
+  return followsData ? listTaskData(view, task) : listTaskBinds(view, task);
 }
 
 /** Those of them that get a row on `node`. A local cluster's bind sources are on all its nodes. */

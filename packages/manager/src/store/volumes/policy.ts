@@ -5,7 +5,13 @@ import type { ServiceSpec, UpdateConfig } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { VOLUME_WAIT_MS_DEFAULT } from "../limits.ts";
 import type { ClusterView } from "../view.ts";
-import { hasNamedVolume, listWritableSources } from "./mounts.ts";
+import {
+  hasNamedVolume,
+  listCapturedSources,
+  listVolumeServices,
+  listVolumeSources,
+  listWritableSources,
+} from "./mounts.ts";
 
 /** True for a replicated service with named volumes. */
 export function isStatefulService({ mode, task }: ServiceSpec): boolean {
@@ -20,6 +26,20 @@ function failsOver(spec: ServiceSpec): boolean {
 
 export function isPinnedToVolumes(spec: ServiceSpec): boolean {
   return hasNamedVolume(spec.task) && !failsOver(spec);
+}
+
+/**
+ * True for a job of one task that may fail over, and has plain volumes of its own. They hold the
+ * result of its last successful run (failover-jobs.ts).
+ */
+export function isFailoverJob(view: ClusterView, spec: ServiceSpec): boolean {
+  const { mode, task } = spec;
+  if (mode.kind !== "replicated-job" || mode.completions !== 1 || !failsOver(spec)) return false;
+  const isOwn = (name: string): boolean =>
+    !name.includes("{{") &&
+    listCapturedSources(spec).includes(name) &&
+    listVolumeServices(view, name).every((user) => user.spec === spec || isOneOffJob(user.spec));
+  return hasNamedVolume(task) && listVolumeSources(task).every(isOwn);
 }
 
 /** The spec of the service whose data the task uses. For `service run`, that is the original. */

@@ -52,7 +52,7 @@ export function offerPromotion(
   if (planned.ok) return command;
 
   const node = planned.error.target && view.nodes.get(planned.error.target.nodeId);
-  if (node?.status.state !== "ready" || explainImmovable(listSetServices(view, set)))
+  if (node?.status.state !== "ready" || explainImmovable(view, listSetServices(view, set)))
     return undefined;
   if (explainOccupied(view, set, node, false)) return undefined;
 

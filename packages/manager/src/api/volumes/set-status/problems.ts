@@ -10,7 +10,8 @@ import { isSetLabeled, isSetRemoved } from "../../../leader/volumes/sets/coverag
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
 import { findSetMigration } from "../../../leader/volumes/sets/holds.ts";
 import { listSetServices } from "../../../leader/volumes/sets/members.ts";
-import { explainUnpromotable, toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
+import { explainBarredStandby } from "../../../leader/volumes/sets/standby-place.ts";
+import { toReportedSet } from "../../../leader/volumes/sets/standbys.ts";
 import { readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { describePlace } from "../../../store/volumes/place.ts";
@@ -130,16 +131,15 @@ function findStandbyIssue({ view, set }: Context): Issue {
   const { node, nodeState } = describePlace(view, standby);
   if (nodeState !== "ready") {
     const remove = `skein node rm --force ${standby.nodeId.slice(0, 12)}`;
-    const remedy = `bring ${node} back. The standby moves within an hour, or after: ${remove}`;
+    const remedy =
+      `bring ${node} back. The standby moves for the next backup, within an hour, ` +
+      `or after: ${remove}`;
     return ["standby-unavailable", `its standby's node ${node} is ${nodeState}`, remedy];
   }
+  const barred = explainBarredStandby(view, set);
+  if (barred && set.nextStandby === undefined) return ["standby-unavailable", ...barred];
   // An automatic standby is there for the backups, and `skein backup --status` has its limits.
   if (!isSetLabeled(view, set)) return undefined;
-  const [cause, run] = explainUnpromotable(view, set)?.split("\nRun: ") ?? [];
-  if (cause !== undefined && set.nextStandby === undefined) {
-    const remedy = `add a node that can run its tasks, or run: ${run}`;
-    return ["standby-unavailable", `its standby cannot be promoted: ${cause}`, remedy];
-  }
   // One server with off-site backups is a complete setup.
   const isAccepted = view.nodes.list().length === 1 && readOffsitePlan(view) !== undefined;
   if (standby.nodeId !== owner.nodeId || isAccepted) return undefined;

@@ -134,6 +134,17 @@ export function stepBackups(
   return stepAttempts(context, set, { kind: "backups", ...timing, ...reader });
 }
 
+/** True if a backup is running or due, or the last one has failed. A mere check does not count. */
+export function isBackupDue(view: ClusterView, set: VolumeSet, wall: number): boolean {
+  const plan = getOffsitePlan(view);
+  const { backups } = set;
+  if (plan === undefined) return false;
+  if (backups === undefined || set.offsiteFailure) return true;
+  if (backups.jobId !== undefined && !backups.checksOnly) return true;
+  const timing = { schedules: [plan.schedule], basis: plan.id };
+  return ["requested", "scheduled"].includes(decideDue(backups, timing, undefined, wall).kind);
+}
+
 /** If backups resume, the set does not count as saved, and known damage is still repaired. */
 function suspendBackups(set: VolumeSet, wall: number): VolumeSet {
   const { offsite } = requestBackup(set, wall);
@@ -155,16 +166,32 @@ function planStandbyBackup(
   earlier: Attempts | undefined,
   plan: OffsitePlan,
 ): Participants {
-  const { standby, snapshotFailure } = set;
+  const { standby, nextStandby, captures, snapshotFailure } = set;
   const waiting = { places: [standby], standbyId: standby?.id, fault: undefined, isDeferred: true };
 
   // The capture may yet succeed, so nothing counts as a fault until it has ended.
   if (waitsForCapture(view, set, earlier, plan)) return waiting;
 
   // An old snapshot is better than none, so it is sent even if the latest capture failed.
+  const nodeFault = standby && findNodeFault(view, standby);
+  if (standby?.snapshot && !nodeFault) return { ...waiting, isDeferred: false };
+
+  // The standby's node is down, and its successor is taking a snapshot or about to.
+  const isCapturing = captures?.jobId !== undefined || captures?.isRequested === true;
+  if (nodeFault && isCapturing && !findCaptureFault(view, set)) return waiting;
+
   if (standby?.snapshot) {
-    return { ...waiting, fault: findNodeFault(view, standby), isDeferred: false };
+    const cause = findOwnerFault(view, set) ?? (nextStandby && snapshotFailure?.error);
+    const isOther = cause !== undefined && cause !== nodeFault;
+    return {
+      ...waiting,
+      fault: isOther ? `${nodeFault}, and a new snapshot failed: ${cause}` : nodeFault,
+    };
   }
+
+  // A node that dies fails its first snapshot before it counts as down. The retry decides.
+  const failed = standby && set.standbyFailures?.[standby.nodeId];
+  if (failed?.count === 1 && failed.at === snapshotFailure?.at) return waiting;
 
   return { ...waiting, fault: snapshotFailure && `there is no snapshot: ${snapshotFailure.error}` };
 }
@@ -256,7 +283,7 @@ type Due =
 
 function decideDue(
   attempts: Attempts,
-  { basis, schedules, checkAt = Infinity }: Recurrence,
+  { basis, schedules, checkAt = Infinity }: Pick<Recurrence, "basis" | "schedules" | "checkAt">,
   failedAt: number | undefined,
   wall: number,
 ): Due {

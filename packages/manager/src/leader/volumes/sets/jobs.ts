@@ -13,7 +13,7 @@ import { isSetLabeled } from "./coverage.ts";
 import { isSetLocked } from "./holds.ts";
 import { findMissingImages, findSetFault, findSnapshotKeep, listSetServices } from "./members.ts";
 import { type Place, runsVolumeJobs } from "./rows.ts";
-import { isRetiredCopyInUse, isSetSound } from "./standbys.ts";
+import { isRetiredCopyInUse, isSetSound, isStandbyAwaited } from "./standbys.ts";
 import { listTargetVolumes } from "./switch.ts";
 
 type PlacedJob = readonly [Place | undefined, VolumeJob];
@@ -111,11 +111,13 @@ function listRecurringJobs(view: ClusterView, set: VolumeSet): readonly PlacedJo
   const { captures, backups, standby } = set;
   const jobs: PlacedJob[] = [];
   if (captures?.jobId !== undefined) {
+    // A label asks for no second copy on the owner's disk while the standby's node is down.
+    const isStopgap = set.nextStandby?.nodeId === set.owner?.nodeId;
     const how = {
       id: captures.jobId,
       mode: "snapshot",
       ...(captures.verifies && { verifies: true as const }),
-      ...(!isSetLabeled(view, set) && { isAutomatic: true as const }),
+      ...((isStopgap || !isSetLabeled(view, set)) && { isAutomatic: true as const }),
     } as const;
     jobs.push(...listCapture(view, set, set.nextStandby ?? standby, how));
   }
@@ -194,6 +196,7 @@ function listDiscards(view: ClusterView, set: VolumeSet): readonly PlacedJob[] {
     if (discard === undefined || isRetiredCopyInUse(view, copy)) return [];
     const mayBeNeeded = set.operation !== undefined || !isSetSound(view, set);
     if (discard === "automatic" && standby?.snapshot && mayBeNeeded) return []; // S5
+    if (isStandbyAwaited(view, set, copy)) return [];
     const jobId = `${id}/discard/${copy.discardFailure?.at ?? 0}`;
     return [
       [copy, { ...head(set, jobId), kind: "discard", ...(standby && { standbyId: id }), volumes }],

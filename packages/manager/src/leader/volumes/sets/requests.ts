@@ -40,7 +40,13 @@ import {
   toPlace,
   writeSets,
 } from "./rows.ts";
-import { findStandIn, isRetiredCopyInUse, isSetSound, toReportedSet } from "./standbys.ts";
+import {
+  findStandIn,
+  isRetiredCopyInUse,
+  isSetSound,
+  isStandbyMisplaced,
+  toReportedSet,
+} from "./standbys.ts";
 import {
   abortOperation,
   beginOperation,
@@ -48,7 +54,7 @@ import {
   listTargetVolumes,
   planSwitchBack,
 } from "./switch.ts";
-import { chooseTarget, createTargetCheck, explainImmovable } from "./targets.ts";
+import { chooseTarget, createTargetCheck, explainImmovable, findAdmittedNode } from "./targets.ts";
 
 /** Retired copies of one set. Each is a full copy on some disk, and a part of the row. */
 const RETIRED_COPIES_MAX = 50;
@@ -291,7 +297,7 @@ export function beginMove(
   }
   if (options.to === owner?.nodeId)
     return refuse(`volume ${volumes[0]} is already on ${owner?.nodeName}`);
-  const immovable = explainImmovable(listSetServices(view, set));
+  const immovable = explainImmovable(view, listSetServices(view, set));
   if (immovable !== undefined) return refuse(immovable);
   const node = checkRetired(set) ?? findTarget(context, set, options, false);
   if (!node.ok) return node;
@@ -446,7 +452,7 @@ function checkTakeover(
   const services = listSetServices(view, set).filter(
     (service) => !isGlobalService(service) || !isSetAwaited(view, set),
   );
-  const immovable = explainImmovable(services);
+  const immovable = explainImmovable(view, services);
   return immovable === undefined ? undefined : refuse(immovable);
 }
 
@@ -476,7 +482,11 @@ export function planRestore(
   // A restore under other names leaves this set alone, so the set may be busy.
   if (isRenamed) {
     const named = buildNamedSet(context, source);
-    return named.ok ? beginRestore(context, named.value, options) : named;
+    if (!named.ok) return named;
+    // No service mounts the new names yet, so those of the original say where the files may go.
+    const to = nodeId ?? findAdmittedNode(context.view, found.value)?.id;
+    if (to !== undefined) return beginRestore(context, named.value, { ...options, to });
+    return refuse("no ready node may run its services; choose one with --node");
   }
 
   return checkIdle(found.value) ?? beginRestore(context, found.value, options);
@@ -534,7 +544,7 @@ function buildNamedSet(context: SetContext, source: RestoreSource): Checked<Volu
 }
 
 /**
- * `copyId` names a retired copy, a standby that gets no snapshots, or a set that has no copy left.
+ * `copyId` names a retired copy, a standby that is unused or misplaced, or a set that has no copy left.
  */
 export function planDiscard(
   { view, wall }: SetContext,
@@ -560,7 +570,7 @@ export function planDiscard(
       : toPlan(found, removeSet(found));
   }
   const isStandby = copyId === found.standby?.id;
-  if (isStandby && isSetScheduled(view, found)) {
+  if (isStandby && isSetScheduled(view, found) && !isStandbyMisplaced(view, found)) {
     const remedy = isSetLabeled(view, found)
       ? "remove the label skein.snapshot.schedule"
       : "label its service skein.backup.uncovered=ignore";

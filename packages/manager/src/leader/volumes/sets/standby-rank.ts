@@ -11,10 +11,15 @@ export interface StandbyCandidate {
   readonly isFailing: boolean;
   readonly hasOffsiteBackups: boolean;
   readonly isPromotable: boolean;
+  /** A label asks for the standby, the services may run there, or an earlier standby is there. */
+  readonly isAdmitted: boolean;
 }
 
 export function rankStandbyCandidate(candidate: StandbyCandidate): number {
   const { isOwner, isHolder, isFailing, hasOffsiteBackups, isPromotable } = candidate;
+
+  // S11. A standby that has the files already may stay.
+  if (!candidate.isAdmitted && !isOwner && !isHolder) return RANKS.unusable;
 
   // Without backups, an old snapshot on another disk is worth more than a new one on the owner's.
   const hasLastCopy = isHolder && !isOwner && !hasOffsiteBackups;

@@ -141,8 +141,10 @@ describe("the rank of a standby's node", () => {
     isFailing: false,
     hasOffsiteBackups: false,
     isPromotable: true,
+    isAdmitted: true,
   };
   const failingHolder = { isFailing: true, isHolder: true };
+  const excluded = { isAdmitted: false, isPromotable: false };
   const cases: readonly [string, Partial<StandbyCandidate>, keyof typeof RANKS][] = [
     ["a failing node with the last copy", failingHolder, "owner"],
     ["the same with backups", { ...failingHolder, hasOffsiteBackups: true }, "failing"],
@@ -150,6 +152,9 @@ describe("the rank of a standby's node", () => {
     ["a failing node without a snapshot", { isFailing: true }, "failing"],
     ["the owner", { isOwner: true, isPromotable: false }, "owner"],
     ["a node that the service cannot use", { isPromotable: false }, "elsewhere"],
+    ["an excluded node", { isAdmitted: false }, "unusable"],
+    ["the same with the snapshot", { ...excluded, isHolder: true }, "elsewhere"],
+    ["an excluded owner", { ...excluded, isOwner: true }, "owner"],
     ["the standby's healthy node", { isHolder: true }, "allowed"],
     ["any other node", {}, "allowed"],
   ];

@@ -1,9 +1,11 @@
 /**
  * Gives a set its standby, and replaces one that is badly placed.
  *
- * Invariant S5: a standby with a snapshot is deleted only on request, or after a newer snapshot
- * exists and while the owner is ready and has the set's directories. The removal of its volumes can
- * be such a request (removal.ts).
+ * Invariants:
+ *   S5. A standby with a snapshot is deleted only on request, or after a newer snapshot exists and
+ *       while the owner is ready and has the set's directories. The removal of its volumes can be
+ *       such a request (removal.ts). A newer snapshot on the owner's disk alone is not enough.
+ *   S11. An automatic standby is created only on the owner, or where the set's services may run.
  */
 import type { Node } from "@skein/common/model/node";
 import { volumeCopyKey } from "@skein/common/model/volume";
@@ -14,7 +16,8 @@ import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted } from "../../../store/volumes/copies.ts";
 import { isExcludedByReservation } from "../../scheduler/availability.ts";
 import { mayHavePlatform } from "../../scheduler/filter.ts";
-import { getOffsitePlan, isSetScheduled } from "./coverage.ts";
+import { isBackupDue } from "./attempts.ts";
+import { getOffsitePlan, isSetLabeled, isSetScheduled } from "./coverage.ts";
 import { findSetFault, listSetServices } from "./members.ts";
 import { discardReleased, markAutomatic } from "./removal.ts";
 import {
@@ -31,9 +34,9 @@ import {
   toPlace,
 } from "./rows.ts";
 import { RANKS, rankStandbyCandidate } from "./standby-rank.ts";
-import { explainUnmetConstraint, listNodesByLoad } from "./targets.ts";
+import { admitsSetServices, explainUnmetConstraint, listNodesByLoad } from "./targets.ts";
 
-/** How long a standby's node may be down before it is replaced. A reboot must copy nothing. */
+/** How long a standby's node may be down while no backup is due. A reboot must copy nothing. */
 export const STANDBY_DOWN_MS_MAX = 3_600_000;
 
 /** The same once a snapshot has failed. */
@@ -52,7 +55,10 @@ export function stepStandbys(context: ControllerContext, before: VolumeSet): Set
   const set = discardReleased(view, markAutomatic(view, dropLostCopies(view, before)), wall);
 
   // S5. While the owner's copy is in doubt, any standby may hold the last of the data.
-  if (!isSetSound(view, set)) return { set };
+  if (!isSetSound(view, set)) {
+    // A standby that was returning can be promoted only as a retired copy.
+    return { set: set.nextStandby?.snapshot ? replaceNextStandby(interruptJobs(set), wall) : set };
+  }
 
   if (isSetScheduled(view, set)) return placeStandby(context, set);
 
@@ -87,8 +93,31 @@ export function findStandIn(view: ClusterView, set: VolumeSet): RetiredCopy | un
 }
 
 function replaceNextStandby(set: VolumeSet, wall: number, nextStandby?: Standby): VolumeSet {
-  const retired = [...set.retired, ...retireStandby(set.nextStandby, wall, "discard")];
+  const others = set.retired.filter(({ id }) => id !== nextStandby?.id);
+  const retired = [...others, ...retireStandby(set.nextStandby, wall, "discard")];
   return patchRow(set, { nextStandby, retired });
+}
+
+/**
+ * S5. True for a standby that gave way to one on the owner's disk, as when its node was down. It is
+ * kept, and used again once its node can. A failing node is freed once that data is off site.
+ */
+export function isStandbyAwaited(view: ClusterView, set: VolumeSet, copy: RetiredCopy): boolean {
+  const { owner, standby, offsite, standbyFailures } = set;
+  const snapshot = copy.discard === "automatic" ? copy.standby?.snapshot : undefined;
+  if (snapshot === undefined || copy.nodeId === owner?.nodeId) return false;
+  if (standby?.nodeId !== owner?.nodeId || !isSetScheduled(view, set)) return false;
+
+  const isFull = view.nodes.get(copy.nodeId)?.description.diskFull === true;
+  const isFailing = (standbyFailures?.[copy.nodeId]?.count ?? 0) >= STANDBY_FAILURES_MAX;
+  return !(isFull || isFailing) || (offsite?.takenAt ?? 0) < snapshot.takenAt;
+}
+
+function findAwaitedStandby(view: ClusterView, set: VolumeSet, node: Node): Standby | undefined {
+  const copy = set.retired.find(
+    (one) => one.nodeId === node.id && isStandbyAwaited(view, set, one),
+  );
+  return copy && { id: copy.id, ...toPlace(node), ...copy.standby };
 }
 
 /** True if a task has used the retired directories again, so they are an ordinary copy. */
@@ -121,6 +150,7 @@ function rankStandbyNode(
   if (node === undefined || !runsVolumeJobs(node)) return RANKS.unusable;
 
   if (node.status.state === "down") {
+    if (isBackupDue(view, set, wall)) return RANKS.unusable;
     const limitMs = set.snapshotFailure ? STANDBY_MISSED_MS_MAX : STANDBY_DOWN_MS_MAX;
     const leftMs = (node.status.since ?? 0) + limitMs - now;
     if (leftMs <= 0) return RANKS.unusable;
@@ -129,7 +159,10 @@ function rankStandbyNode(
 
   const { at = 0, count = 0 } = set.standbyFailures?.[node.id] ?? {};
   const leftMs = at + getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX) - wall;
-  const isHolder = node.id === set.standby?.nodeId && set.standby.snapshot !== undefined;
+  const holds = (one: Standby | undefined): boolean =>
+    one?.nodeId === node.id && one.snapshot !== undefined;
+  const isHolder = holds(set.standby);
+  const isReturning = holds(set.nextStandby) || holds(findAwaitedStandby(view, set, node));
   // The standby's own node must take a snapshot first, or it would end its successor's first copy.
   const isFailing = count >= STANDBY_FAILURES_MAX && (leftMs > 0 || isHolder);
   if (isFailing && leftMs > 0) waits.push(leftMs);
@@ -144,6 +177,7 @@ function rankStandbyNode(
     isFailing: isFailing || node.description.diskFull === true,
     hasOffsiteBackups: getOffsitePlan(view) !== undefined,
     isPromotable: !hasOwnCopy && !explainBarred(view, set, node),
+    isAdmitted: isReturning || isSetLabeled(view, set) || admitsSetServices(view, set, node),
   });
 }
 
@@ -156,6 +190,12 @@ export function explainUnpromotable(
   const node = place && view.nodes.get(place.nodeId);
   if (node === undefined || node.id === set.owner?.nodeId) return undefined;
   return explainBarred(view, set, node);
+}
+
+/** True if an automatic standby has files where its services may not run. It came before that. */
+export function isStandbyMisplaced(view: ClusterView, set: VolumeSet): boolean {
+  const isAutomatic = isSetScheduled(view, set) && !isSetLabeled(view, set);
+  return isAutomatic && explainUnpromotable(view, set) !== undefined;
 }
 
 /** A drain or a pause is temporary, so it does not count. */
@@ -200,5 +240,5 @@ function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {
   }
 
   // The old standby stays until its successor has a snapshot (S5, results.ts).
-  return { set: replaceNextStandby(base, wall, added) };
+  return { set: replaceNextStandby(base, wall, findAwaitedStandby(view, set, better) ?? added) };
 }

@@ -8,12 +8,13 @@ import { fail, ok, type Result } from "@skein/common/result";
 import { nodeName } from "../../../store/node-name.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyInUse } from "../../../store/volumes/copies.ts";
-import { isPinnedToVolumes } from "../../../store/volumes/policy.ts";
+import { isFailoverJob, isPinnedToVolumes } from "../../../store/volumes/policy.ts";
 import { doSetsOverlap } from "../../../store/volumes/set-commands.ts";
 import { isTaskWanted } from "../../orchestrator/slot-state.ts";
 import { acceptsNewTask } from "../../scheduler/availability.ts";
 import { findUnmetConstraint } from "../../scheduler/constraint.ts";
 import { explainNodeRejection } from "../../scheduler/explain-node.ts";
+import { mayHavePlatform } from "../../scheduler/filter.ts";
 import { buildPipeline } from "../../scheduler/pipeline.ts";
 import { PlacementTracker } from "../../scheduler/placement-tracker.ts";
 import {
@@ -23,13 +24,17 @@ import {
   listSetServices,
   listSlotTasks,
 } from "./members.ts";
-import { findNodeFault, patchRow, type SetContext, toPlace } from "./rows.ts";
+import { findNodeFault, patchRow, runsVolumeJobs, type SetContext, toPlace } from "./rows.ts";
 
 /** Why the set's tasks would not follow it to another node. */
-export function explainImmovable(services: readonly Service[]): string | undefined {
+export function explainImmovable(
+  view: ClusterView,
+  services: readonly Service[],
+): string | undefined {
   const global = services.find(isGlobalService);
   if (global) return `service ${global.spec.name} is global, so each node keeps its own volume`;
-  const name = services.find(({ spec }) => !isPinnedToVolumes(spec))?.spec.name;
+  const name = services.find(({ spec }) => !isPinnedToVolumes(spec) && !isFailoverJob(view, spec))
+    ?.spec.name;
   if (name === undefined) return undefined;
   const remedy = `skein service update --label-add skein.placement.volumes=stay ${name}`;
   return `service ${name} does not stay with its volumes\nRun: ${remedy}`;
@@ -46,6 +51,18 @@ export function explainUnmetConstraint(
     return `node ${cause}\nRun: skein service update --constraint-rm '${unmet}' ${spec.name}`;
   }
   return undefined;
+}
+
+/** True if each service of the set may start there. Without any, the node must take every task. */
+export function admitsSetServices(view: ClusterView, set: VolumeSet, node: Node): boolean {
+  const tasks = listSetServices(view, set).map(({ spec }) => spec.task);
+  if (tasks.length === 0) return acceptsNewTask(node, []);
+  return tasks.every(
+    ({ constraints, platforms }) =>
+      acceptsNewTask(node, constraints) &&
+      mayHavePlatform(node, platforms) &&
+      findUnmetConstraint(constraints, node) === undefined,
+  );
 }
 
 /**
@@ -142,6 +159,12 @@ export function listNodesByLoad(view: ClusterView): readonly Node[] {
     .list()
     .filter(({ status }) => status.state === "ready")
     .toSorted((a, b) => rank(a) - rank(b) || load(a) - load(b) || compareIds(a.id, b.id));
+}
+
+export function findAdmittedNode(view: ClusterView, set: VolumeSet): Node | undefined {
+  return listNodesByLoad(view).find(
+    (node) => runsVolumeJobs(node) && admitsSetServices(view, set, node),
+  );
 }
 
 export interface TargetOptions {
