@@ -97,6 +97,41 @@ describe("stack rm --volumes", function stackVolumes() {
     await eventually(20_000, "no copy is left", () => expect(countFiles("c.rows")).to.equal(0));
   });
 
+  it("keeps retired copies, and prints the commands that delete them", async () => {
+    await deploy("f", { data: {} }, { placement: { constraints: ["node.role==worker"] } });
+    await skein("volume move f_data");
+    await skein("backup --now");
+    await skein("volume restore --at now --yes f_data");
+    const listDiscards = (text: string) =>
+      [...text.matchAll(/retired copy .*\nTo delete it: skein (.*)/g)].map(([, line]) => line);
+    const text = await skein("stack rm -v -y f");
+    expect(listDiscards(text)).to.have.length(2);
+    expect(listDiscards(await skein("stack rm -v -y f"))).to.have.members(listDiscards(text));
+
+    // A standby may stay too, with the same command.
+    for (const [line] of text.matchAll(/volume discard .*/g)) await skein(`${line} --yes`);
+    await eventually(20_000, "no copy is left", () => expect(countFiles("f.rows")).to.equal(0));
+  });
+
+  it("names a forgotten copy, as volume rm names one that a move has left", async () => {
+    await deploy("g", { data: {}, logs: {} });
+    await skein("scale g_db=0");
+    await skein("volume move g_data");
+    await skein("volume forget --yes g_logs");
+    await skein("rm g_db");
+    const copies: { volume: string; node: string; copyState: string }[] = JSON.parse(
+      await skein("volume ls --json"),
+    );
+    const live = copies.find((copy) => copy.volume === "g_data" && copy.copyState === "present");
+    expect(await skein(`volume rm --node ${live?.node} g_data`)).to.match(
+      /retired copy of volumes g_data, g_logs stays .*\n.*volume discard g_data --copy/,
+    );
+
+    const forgotten = /volume rm --node .*/.exec(await skein("stack rm -v -y g"))?.[0];
+    expect(forgotten).to.equal(`volume rm --node ${live?.node} g_logs`);
+    await skein(`${forgotten}`);
+  });
+
   it("names the volume of a node that is down", async () => {
     await deploy("d", { data: {} }, { placement: { constraints: ["node.hostname==worker-1"] } });
     await skein("kill worker-1");

@@ -6,6 +6,7 @@ import * as v from "valibot";
 import { listMachines } from "../../server/machines.ts";
 import { callApi, connectApi } from "../shared/requests.ts";
 import { orFail, print, printJson, printNotice } from "../shared/target.ts";
+import { printRetiredCopies } from "./volume-retired.ts";
 import { requireConsent, type SetFlags } from "./volume-sets.ts";
 import { prepareStandbyReport } from "./volume-standbys.ts";
 
@@ -37,4 +38,5 @@ export async function pruneVolumes(flags: SetFlags & { readonly all?: boolean })
   if (flags.json === true) printJson({ removed });
   else print(`Deleted: ${removed.join(", ") || "nothing"}`);
   await reportStandbys(copies);
+  await printRetiredCopies(api, what, removed);
 }

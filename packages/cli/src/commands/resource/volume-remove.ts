@@ -1,6 +1,7 @@
 /** `skein volume rm` deletes a copy of a volume. `forget` gives one up but keeps its files. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
 import { isBindName } from "@skein/common/model/bind-label";
+import { connectApi } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -10,6 +11,7 @@ import {
   printNotice,
 } from "../shared/target.ts";
 import { chooseOnlyCopy, isCopyLost, matchCopies, referToCopy } from "./volume-choice.ts";
+import { printRetiredCopies } from "./volume-retired.ts";
 import { describeForgottenCopy, findOwningSet, listRecoveries } from "./volume-set-text.ts";
 import { fetchVolumeSets, printKeptStandby, requireConsent } from "./volume-sets.ts";
 import { prepareStandbyReport, type StandbyReport } from "./volume-standbys.ts";
@@ -47,9 +49,13 @@ export async function forgetVolume(volume: string, flags: Flags): Promise<void> 
 
 export async function removeVolumes(volumes: readonly string[], flags: Flags): Promise<void> {
   const targets = volumes.map((volume) => ({ volume }));
+  const removed: string[] = [];
   const errors = await removeCopies(targets, flags, ({ volume }) => {
+    removed.push(volume);
     if (flags.json !== true) print(volume);
   });
+  const what = "list retired copies";
+  if (removed.length > 0) await printRetiredCopies(await connectApi(flags, what), what, removed);
   if (errors.length > 0) throw new CommandError(errors.join("\n"));
   if (flags.json === true) printJson({ removed: volumes });
 }

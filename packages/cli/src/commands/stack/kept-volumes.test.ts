@@ -6,7 +6,7 @@ describe("the volumes that stack rm keeps", () => {
   const created = { stack: "shop", createdAs: "shop_data" };
   const older = { stack: "shop" };
   const explain = (volume: string, origin: object, uses = {}) =>
-    explainKept(shop, { volume, copyState: "ok", slots: [], services: [], ...uses }, origin);
+    explainKept(shop, { volume, slots: [], services: [], ...uses }, origin);
 
   it("keeps none that the stack created or mounts as its own", () => {
     expect(explain("shop_data", created)).to.equal(undefined);
@@ -20,9 +20,8 @@ describe("the volumes that stack rm keeps", () => {
     expect(explain("shop_copy", older, { slots: ["(restored)"] })).to.match(/restored/);
   });
 
-  it("keeps what is external, retired or another's", () => {
+  it("keeps what is external or another's", () => {
     expect(explain("shop_shared", created)).to.match(/external/);
-    expect(explain("shop_data", created, { copyState: "retired" })).to.match(/retired/);
     expect(explain("shop_data", created, { services: ["report"] })).to.match(/service report/);
     expect(explain("shop_data", { stack: "blog" })).to.match(/stack blog/);
   });

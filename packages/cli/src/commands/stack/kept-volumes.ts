@@ -1,7 +1,8 @@
 /** Decides which volumes `skein stack rm --volumes` keeps. */
 import type { ListedCopy } from "@skein/common/api/volume-responses";
+import type { ListedSet } from "@skein/common/api/volume-set-responses";
 
-type Copy = Pick<ListedCopy, "volume" | "copyState" | "services" | "slots">;
+type Copy = Pick<ListedCopy, "volume" | "services" | "slots">;
 
 /** The lists are empty if the stack is already removed. */
 interface Stack {
@@ -23,11 +24,10 @@ export function hasStackPrefix(stack: string, names: readonly string[]): boolean
 /** Without the origin's stack, undefined means only that the managers know no reason. */
 export function explainKept(
   stack: Stack,
-  { volume, copyState, services, slots }: Copy,
+  { volume, services, slots }: Copy,
   origin: Origin = {},
 ): string | undefined {
   if (stack.external.includes(volume)) return "it is external";
-  if (copyState === "retired") return "it is a retired copy (see skein volume ls)";
   const other = services.find((service) => !stack.services.includes(service));
   if (other !== undefined) return `service ${other} names it`;
 
@@ -40,4 +40,13 @@ export function explainKept(
 
   // An earlier release did not record the name. Only a use by the stack tells it from a copy.
   return hasStackPrefix(stack.name, slots) ? undefined : "it may be a restored copy";
+}
+
+/** The stack's volumes that are lost or removed, but have a retired copy. No node has their label. */
+export function listRetiredOnly(stack: Stack, sets: readonly ListedSet[]): readonly string[] {
+  return sets
+    .filter(({ fault, services }) => fault && services.every((one) => stack.services.includes(one)))
+    .filter(({ slots }) => hasStackPrefix(stack.name, slots))
+    .flatMap(({ retired }) => retired.flatMap((copy) => (copy.isStandby ? [] : copy.volumes)))
+    .filter((volume) => !stack.external.includes(volume));
 }

@@ -10,7 +10,8 @@ import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { listMachines } from "../../server/machines.ts";
 import { removeCopies } from "../resource/volume-remove.ts";
-import { requireConsent, type SetFlags } from "../resource/volume-sets.ts";
+import { printRetiredCopies } from "../resource/volume-retired.ts";
+import { fetchVolumeSets, requireConsent, type SetFlags } from "../resource/volume-sets.ts";
 import { fetchVolumeList } from "../resource/volume-table.ts";
 import {
   buildFilterQuery,
@@ -21,7 +22,7 @@ import {
   unwrapResponse,
 } from "../shared/requests.ts";
 import { CommandError, orFail, print, printJson, printNotice } from "../shared/target.ts";
-import { explainKept, hasStackPrefix } from "./kept-volumes.ts";
+import { explainKept, hasStackPrefix, listRetiredOnly } from "./kept-volumes.ts";
 import { printChanges } from "./report.ts";
 
 /** A volume whose task takes longer to stop is reported as in use. */
@@ -33,6 +34,8 @@ interface StackVolumes {
   readonly copies: ListedCopy[];
   /** Those that their nodes could not be asked about. */
   readonly errors: string[];
+  /** The volumes that may have retired copies, which stay. */
+  readonly names: string[];
 }
 
 export async function removeStacks(names: readonly string[], flags: RemoveFlags): Promise<void> {
@@ -47,12 +50,13 @@ export async function removeStacks(names: readonly string[], flags: RemoveFlags)
 async function removeStack(name: string, flags: RemoveFlags): Promise<readonly string[]> {
   const what = `remove stack ${name}`;
   const api = await connectApi(flags, what);
-  const { copies = [], errors = [] } = flags.volumes ? await findVolumes(api, name, what) : {};
+  const found = flags.volumes ? await findVolumes(api, name, what) : undefined;
+  const { copies = [], errors = [], names = [] } = found ?? {};
   const lines = copies.map(({ volume, node }) => `This deletes ${volume} on ${node} for good.`);
   if (lines.length > 0) await requireConsent({ what }, lines, flags);
 
   const result = await tryCallRoute(api, "DELETE /skein/v1/stacks/{id}", { id: name });
-  const wasRemoved = !result.ok && result.error.status === 404 && lines.length + errors.length > 0;
+  const wasRemoved = !result.ok && result.error.status === 404 && names.length > 0;
   const response = wasRemoved ? undefined : unwrapResponse(result, what);
   response?.Warnings?.forEach(printNotice);
   if (response && flags.json !== true) printChanges(response);
@@ -67,6 +71,7 @@ async function removeStack(name: string, flags: RemoveFlags): Promise<readonly s
     Volumes.push({ Name: volume, Node: node });
     if (flags.json !== true) print(`- volume ${volume} on ${node}`);
   });
+  await printRetiredCopies(api, what, names);
   if (flags.json === true)
     printJson({ Changes: [], ...response, ...(flags.volumes && { Volumes }) });
   return [...errors, ...failed];
@@ -83,7 +88,7 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     .map((mount) => textAt(mount, "Source"));
 
   const machines = orFail(await listMachines(api, "volumes"), what);
-  const found: StackVolumes = { copies: [], errors: [] };
+  const found: StackVolumes = { copies: [], errors: [], names: [] };
   for (const copy of (await fetchVolumeList(api, what)).copies) {
     const { volume, node, nodeId, copyState } = copy;
     const info = machines.find(({ id }) => id === nodeId)?.info;
@@ -94,9 +99,16 @@ async function findVolumes(api: ApiClient, stack: string, what: string): Promise
     if (isLost || !isRelated) continue;
 
     const reason = explainKept({ name: stack, services: own, external }, copy, onDisk);
-    if (reason !== undefined) printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
-    else if (info.ok) found.copies.push(copy);
+    if (reason !== undefined) {
+      printNotice(`Keeping ${volume} on ${node}: ${reason}.`);
+      continue;
+    }
+    found.names.push(volume);
+    if (copyState === "retired") continue;
+    if (info.ok) found.copies.push(copy);
     else found.errors.push(`Cannot remove volume ${volume} from node ${node}: ${info.error}`);
   }
+  const { sets } = await fetchVolumeSets(api, what);
+  found.names.push(...listRetiredOnly({ name: stack, services: own, external }, sets));
   return found;
 }
