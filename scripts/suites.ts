@@ -133,6 +133,7 @@ const ONLY_LONG = [
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
   "test/machines/releases.test.ts", // test/released
+  "test/machines/node-data.test.ts", // volumes/restore-waits.test.ts, and stack/bind-data.test.ts
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
   "test/production/bad-deployments.test.ts", // test/sim/deployments, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts

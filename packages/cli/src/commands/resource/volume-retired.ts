@@ -15,7 +15,8 @@ export function describeRetiredCopies(
   copies: readonly ListedCopy[],
 ): readonly string[] {
   const describe = (names: readonly string[], node: string, command: string): string =>
-    `A retired copy of ${nameVolumes(names)} stays on ${node}.\nTo delete it: skein volume ${command}`;
+    `A retired copy of ${nameVolumes(names)} stays on ${node}.\n` +
+    `To delete it: skein volume ${command}`;
   const retired = sets.flatMap((set) => set.retired).filter(({ isStandby }) => !isStandby);
   const listed = retired
     .filter((copy) => !copy.isDiscarding && copy.volumes.some((name) => volumes.includes(name)))

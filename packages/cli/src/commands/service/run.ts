@@ -8,6 +8,7 @@ import { Option } from "commander";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { plural } from "../../output/text.ts";
+import { describeTiedBinds, tieServiceBinds } from "../../stack/bind-data.ts";
 import { toImageName } from "../../stack/builds.ts";
 import { BUILD_ARG_OPTION, parseBuildArgs } from "../image/build.ts";
 import { buildImage } from "../image/build-image.ts";
@@ -203,8 +204,11 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
   const api = await connectApi(flags, what);
   const spec = buildRunSpec(image, line, flags);
   (await resolveSecretConfigFlags(api, flags, what))(spec);
-  const created = await tryCallRoute(api, "POST /services/create", { body: spec });
+  const { labels, paths } = tieServiceBinds(spec);
+  const body = { ...spec, Labels: labels };
+  const created = await tryCallRoute(api, "POST /services/create", { body });
   if (created.ok) {
+    printTiedBinds(flags.name ?? "The service", paths);
     created.value.Warnings?.forEach(printNotice);
     return { id: created.value.ID, version: 0, isFresh: true };
   }
@@ -227,6 +231,10 @@ async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Pr
       `Replace it with --update --name ${other}, or remove it with skein service rm ${other}.` +
       suggestRunUpdate(line, other),
   );
+}
+
+function printTiedBinds(service: string, paths: readonly string[]): void {
+  if (paths.length > 0) printNotice(describeTiedBinds({ service, paths }));
 }
 
 /** The message is Docker's. */
@@ -263,6 +271,10 @@ async function updateExisting(
   await checkLosses({ rerun: { before: current.Spec, after }, risks: plan.risks }, flags, what);
 
   const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
+  printTiedBinds(
+    name,
+    tieServiceBinds({ ...after, Labels: Object(spec["Labels"]) }, current.Spec).paths,
+  );
   warnings.forEach(printNotice);
   return written;
 }
@@ -275,6 +287,7 @@ export function buildRedeploySpec(found: ApiService, spec: SpecJson, flags: RunF
   if (flags.replicas === undefined && mode?.Replicated !== undefined) {
     if ((next as ApiServiceSpec).Mode?.Replicated !== undefined) next["Mode"] = mode;
   }
+  next["Labels"] = tieServiceBinds(next, found.Spec).labels;
   // A bundle or an image is pinned in the spec. Other code needs a forced update to be reloaded.
   const forced = found.Spec.TaskTemplate?.ForceUpdate ?? 0;
   ensureObjectAt(next, "TaskTemplate")["ForceUpdate"] =

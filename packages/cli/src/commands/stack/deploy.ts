@@ -6,6 +6,7 @@ import { mapAt } from "@skein/compose/tree";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { textAt } from "../../api/json-path.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { describeTiedBinds } from "../../stack/bind-data.ts";
 import { groupEqualBuilds, readStackBuilds, withBuiltImages } from "../../stack/builds.ts";
 import { formatIgnoredKeys } from "../../stack/ignored-keys.ts";
 import type { LoadedStack } from "../../stack/load.ts";
@@ -30,6 +31,7 @@ import {
   describeUploads,
   type PreparedPaths,
   prepareProjectPaths,
+  tieAbsoluteBinds,
 } from "./send-paths.ts";
 import { type ResolveImageMode, resolveStackImages } from "./stack-images.ts";
 
@@ -115,7 +117,8 @@ async function sendStack(
   const { name } = stack;
   const built = withBuiltImages(paths?.stack ?? stack, images);
   const mode = flags.resolveImage ?? "always";
-  const { tree, headers } = await resolveStackImages(api, { name, tree: built.tree }, mode, what);
+  const { tree: labelled, tied } = await tieAbsoluteBinds(session, stack, built.tree);
+  const { tree, headers } = await resolveStackImages(api, { name, tree: labelled }, mode, what);
   const body = {
     Compose: { ...Object(tree), [SOURCE_RECORD_KEY]: source },
     Configs: encodeContents(built, "configs"),
@@ -146,6 +149,7 @@ async function sendStack(
   if (paths) response = await deployWithPaths(session, paths, { send, checked, isPlan });
   else if (!isPlan) response = await send(false);
 
+  for (const binds of tied) printNotice(describeTiedBinds(binds));
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
   for (const line of formatIgnoredKeys(ignored, Object.keys(mapAt(tree, "services"))))
     printNotice(line);

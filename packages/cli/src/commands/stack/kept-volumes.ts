@@ -42,7 +42,7 @@ export function explainKept(
   return hasStackPrefix(stack.name, slots) ? undefined : "it may be a restored copy";
 }
 
-/** The stack's volumes that are lost or removed, but have a retired copy. No node has their label. */
+/** The stack's volumes of which only retired copies are left. No node reports their labels. */
 export function listRetiredOnly(stack: Stack, sets: readonly ListedSet[]): readonly string[] {
   return sets
     .filter(({ fault, services }) => fault && services.every((one) => stack.services.includes(one)))

@@ -21,6 +21,7 @@ import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { findMissingBinds, listRequiredBinds } from "../../stack/absolute-binds.ts";
+import { hasDataBinds, tieStackBinds } from "../../stack/bind-data.ts";
 import type { LoadedStack } from "../../stack/load.ts";
 import { listMissingFiles } from "../../stack/missing-files.ts";
 import { type PlannedPath, toBundleEntries } from "../../stack/project-paths/contents.ts";
@@ -136,6 +137,18 @@ export async function checkAbsoluteBinds(
   const missing = findMissingBinds(added, nodes);
   if (missing.length > 0 && !isDetached) throw toRefusal(session.what, stack, missing);
   for (const finding of missing) printNotice(stack.formatFinding(finding));
+}
+
+/** Ties the services of `sent`, the tree of the request, to the data in their absolute paths. */
+export async function tieAbsoluteBinds(session: PathSession, stack: LoadedStack, sent: YamlTree) {
+  if (!hasDataBinds(stack)) return { tree: sent, tied: [] };
+  const services = await fetchServicesOfStack(session, stack.name);
+  const revisions = await fetchStoredRevisions(session.api, stack.name, session.what);
+  return tieStackBinds(stack, sent, {
+    labels: new Map(services.map((found) => [getServiceName(found), found.Spec.Labels ?? {}])),
+    // The cast is safe: parsed JSON holds only maps, lists and scalars.
+    revisions: revisions.map(({ Compose }) => Compose as YamlTree),
+  });
 }
 
 export function checkMissingFiles(
