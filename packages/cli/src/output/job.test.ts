@@ -14,6 +14,7 @@ const ROWS: readonly (readonly [JobSummary, string])[] = [
   ],
   [{ state: "failed", completed: 2, total: 3, at }, "failed 3 hours ago (2/3 completed)"],
   [{ state: "running", completed: 0, total: 1, at }, "running"],
+  [{ state: "complete", completed: 1, total: 0, at }, "paused: scaled to 0"],
   [{ state: "restored", completed: 0, total: 1, at }, "restored, not run again"],
 ];
 

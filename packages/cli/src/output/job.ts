@@ -10,6 +10,7 @@ const STATE_TEXTS: Partial<Record<JobSummary["state"], string>> = {
 
 /** "completed 3 hours ago, next in 21 hours", "running (2/5 completed)" */
 export function formatJob({ state, completed, total, at, next }: JobSummary, now: number): string {
+  if (total === 0) return "paused: scaled to 0";
   const text = STATE_TEXTS[state] ?? state;
   const hasEnded = state === "complete" || state === "failed";
   const when = hasEnded && at !== undefined ? ` ${formatAge(now - Date.parse(at))} ago` : "";

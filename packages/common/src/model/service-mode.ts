@@ -20,3 +20,8 @@ export function isGlobal({ kind }: ServiceMode): boolean {
 export function getJobSchedule(mode: ServiceMode): JobSchedule | undefined {
   return mode.kind === "replicated-job" || mode.kind === "global-job" ? mode.schedule : undefined;
 }
+
+/** True for a scheduled job that is scaled to 0. */
+export function isJobPaused(mode: ServiceMode): boolean {
+  return mode.kind === "replicated-job" && mode.schedule !== undefined && mode.completions === 0;
+}

@@ -59,6 +59,7 @@ function degraded(label: string): ServiceStatus {
 }
 
 function getJobStatus({ job, running, problem }: DashboardService): ServiceStatus {
+  if (job?.total === 0) return { ...JOB_STATUSES.waiting, label: "paused" };
   if (job !== undefined) return JOB_STATUSES[job.state];
   // Past states have no summary of the run.
   if (problem === "job-failed") return JOB_STATUSES.failed;

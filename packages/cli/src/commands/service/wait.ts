@@ -245,6 +245,7 @@ function formatEndState(
   if (JobStatus === undefined) {
     return completed > 0 ? `running or complete: ${count}` : `running: ${count} running`;
   }
+  if (schedule !== undefined && job?.total === 0) return "paused: scaled to 0";
   if (schedule !== undefined) return `scheduled: ${schedule} (UTC)`;
   return job?.state === "restored" ? "restored: not run again" : `complete: ${count} complete`;
 }

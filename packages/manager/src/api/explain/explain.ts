@@ -12,7 +12,7 @@ import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { isNodeReserved } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
-import { getJobSchedule } from "@skein/common/model/service-mode";
+import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
 import {
   isRestartedLocally,
   type Slot,
@@ -318,6 +318,7 @@ function explainSchedule({ spec, job }: Service, wall: number): readonly string[
   const schedule = getJobSchedule(spec.mode);
   const times = schedule === undefined ? undefined : parseCron(schedule.cron);
   if (schedule === undefined || times?.ok !== true) return [];
+  if (isJobPaused(spec.mode)) return [`it is paused; to resume it: skein scale ${spec.name}=1`];
   const next = nextCronTime(times.value, Math.max(wall, job?.scheduledFor ?? 0));
   const { startedAt, skipped } = job ?? {};
   return [

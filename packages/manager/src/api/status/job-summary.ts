@@ -3,7 +3,7 @@ import type { JobSummary } from "@skein/common/api/job-summary";
 import { formatWallTime } from "@skein/common/api/time";
 import { nextCronTime, parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
-import { getJobSchedule } from "@skein/common/model/service-mode";
+import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
 import type { ClusterView } from "../../store/view.ts";
 
@@ -19,7 +19,7 @@ export function describeJob(
   const hasEnded = run.state === "complete" || run.state === "failed";
   const times = hasEnded ? tasks.map(({ updatedAt }) => updatedAt) : [];
   const at = times.reduce((last, time) => Math.max(last, time), job.startedAt ?? 0);
-  const cron = getJobSchedule(spec.mode)?.cron;
+  const cron = isJobPaused(spec.mode) ? undefined : getJobSchedule(spec.mode)?.cron;
   const schedule = cron === undefined ? undefined : parseCron(cron);
   const next = schedule?.ok
     ? nextCronTime(schedule.value, Math.max(wall, job.scheduledFor ?? 0))

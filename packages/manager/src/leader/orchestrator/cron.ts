@@ -11,7 +11,7 @@
 
 import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
-import { getJobSchedule } from "@skein/common/model/service-mode";
+import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -62,6 +62,7 @@ function whySkipped(
   scheduledFor: number,
 ): string | undefined {
   if (isRehearsal(view)) return REHEARSAL_REASON;
+  if (isJobPaused(service.spec.mode)) return "the job was scaled to 0";
   const schedule = getJobSchedule(service.spec.mode);
   if (schedule?.missed === "skip" && wall - scheduledFor > CRON_LATE_MS_MAX) return "missed";
   if (schedule?.overlap !== "skip" || service.job?.startedAt === undefined) return undefined;

@@ -2,6 +2,7 @@ import type { TaskSpec } from "@skein/common/model/service";
 import type { TaskState } from "@skein/common/model/task-state";
 import { expect } from "chai";
 import { describeDeferredReplacement } from "../../api/explain/task-problem.ts";
+import { describeJob } from "../../api/status/job-summary.ts";
 import { JOB_NODE_WAIT_MS_DEFAULT } from "../../limits.ts";
 import { runScheduledJobs } from "./cron.ts";
 import { reconcileJobs } from "./job.ts";
@@ -298,6 +299,41 @@ describe("scheduled jobs", () => {
     replaced.advance(HOUR);
     replaced.converge();
     expect(replaced.service("job").job?.iteration).to.equal(1);
+  });
+
+  for (const hours of [0, 3]) {
+    it(`do not repeat their last run after ${hours} hours at scale 0 (J2)`, () => {
+      const sim = cluster();
+      const mode = { ...JOB, completions: 1, schedule: SCHEDULE };
+      sim.create("job", { mode });
+      wait(sim, HOUR);
+      expect(finish(sim)).to.equal(1);
+      const { startedAt } = sim.service("job").job ?? {};
+
+      sim.change("job", { mode: { ...mode, completions: 0 } });
+      wait(sim, hours * HOUR);
+      expect(sim.service("job").job).to.include({ startedAt });
+      const { job } = describeJob(sim.view, sim.service("job"), sim.context.wall);
+      expect(job).to.include({ total: 0 }).and.not.have.property("next");
+
+      sim.change("job", { mode });
+      sim.converge();
+      expect(finish(sim)).to.equal(0);
+      wait(sim, HOUR);
+      expect(finish(sim)).to.equal(1);
+    });
+  }
+
+  it("stop their running task at scale 0, and complete that run when resumed", () => {
+    const sim = scheduled({});
+    const { mode } = sim.service("job").spec;
+    wait(sim, HOUR);
+    sim.change("job", { mode: { ...JOB, completions: 0, schedule: SCHEDULE } });
+    sim.converge();
+    expect(finish(sim)).to.equal(0);
+    sim.change("job", { mode });
+    sim.converge();
+    expect(finish(sim)).to.equal(3);
   });
 
   /** Fails the task of the next run until it is not retried, or 30 times. */

@@ -8,12 +8,13 @@
  *   J1. At most `concurrent` tasks of a run are active, and at most `completions` slots exist. When
  *       `completions` is lowered, the highest slots are removed, complete or not, because the
  *       Docker CLI waits for exactly that many completed tasks.
- *   J2. A slot that completed, or gave up, is never filled again in the same run.
+ *   J2. A slot that completed, or gave up, is never filled again in the same run. So a paused
+ *       job keeps those slots: it would repeat its last run when it is resumed.
  *   J3. Slots are numbered from 0, as in Docker.
  */
 import { taskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
-import { isJob } from "@skein/common/model/service-mode";
+import { isJob, isJobPaused } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Command } from "../../store/command.ts";
@@ -44,8 +45,10 @@ function decideRun(context: ControllerContext, service: Service): ControllerDeci
   const states = listSlotStates(view, service);
   const { mode } = service.spec;
   const end = mode.kind === "replicated-job" ? mode.completions : Number.POSITIVE_INFINITY;
-  const isCurrent = ({ slot, task }: SlotState): boolean =>
-    task?.iteration === job.iteration && slot.slot < end;
+  const isKept = (state: SlotState): boolean =>
+    isJobPaused(mode) ? !isJobSlotActive(view, state) : state.slot.slot < end; // J2
+  const isCurrent = (state: SlotState): boolean =>
+    state.task?.iteration === job.iteration && isKept(state);
   const current = states.filter(isCurrent);
   const finishing = listFinishingTasks(view, service, now);
   const kept = new Set<Task | undefined>(finishing);

@@ -34,7 +34,7 @@ export function isPinnedToVolumes(spec: ServiceSpec): boolean {
  */
 export function isFailoverJob(view: ClusterView, spec: ServiceSpec): boolean {
   const { mode, task } = spec;
-  if (mode.kind !== "replicated-job" || mode.completions !== 1 || !failsOver(spec)) return false;
+  if (mode.kind !== "replicated-job" || mode.completions > 1 || !failsOver(spec)) return false;
   const isOwn = (name: string): boolean =>
     !name.includes("{{") &&
     listCapturedSources(spec).includes(name) &&
