@@ -3,14 +3,14 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
+import type { ApiService, ApiTask } from "@skein/common/api/objects";
 import { errorMessage } from "@skein/common/error-message";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { compareNames } from "../../output/order.ts";
 import { fetchVolumeList } from "../resource/volume-table.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
-import { pickTasks } from "../shared/pick-task.ts";
 import {
   callRoute,
   connectApi,
@@ -30,6 +30,8 @@ interface OneOffFlags extends GlobalFlags {
 const POLL_MS = 200;
 /** The command fails if no node takes the task within this time. */
 const PLACEMENT_TIMEOUT_MS = 60_000;
+/** A shorter wait for a node needs no explanation. */
+const PLACEMENT_NOTICE_MS = 3000;
 /** Polls that may fail in a row, as during an election, before the command gives up. */
 const FAILED_POLLS_MAX = 10;
 const ENDED_STATES = ["complete", "failed", "rejected", "shutdown", "orphaned", "remove"];
@@ -56,23 +58,19 @@ async function runOneOff(name: string, args: readonly string[], flags: OneOffFla
   const what = `run a command with service ${name}`;
   const api = await connectApi(flags, what);
   const service = await callRoute(api, "GET /services/{id}", what, { id: name });
-  const nodes = await callRoute(api, "GET /nodes", what);
-  const tasks = await listTasks(api, [`service=${service.ID}`], what);
-  const first = pickVolumeTask(tasks, nodes);
-  const hasVolumes =
-    listNamedVolumeMounts({ ...service.Spec.TaskTemplate?.ContainerSpec }).length > 0;
-  if (hasVolumes && first && first !== pickVolumeTask(tasks, [])) {
-    printNotice(
-      `Using the volumes of ${name}.${getTaskSlot(first)}: the first task's node is down`,
+  const [first] = (await listTasks(api, [`service=${service.ID}`], what))
+    .filter(({ NodeID }) => NodeID !== undefined)
+    .sort(
+      (a, b) =>
+        compareNames(getTaskSlot(a), getTaskSlot(b)) || b.CreatedAt.localeCompare(a.CreatedAt),
     );
-  }
   const body = buildOneOffSpec(service, {
     suffix: randomBytes(3).toString("hex"),
     // After the service's name, the parser passes `--` on like any other argument.
     command: args[0] === "--" ? args.slice(1) : args,
     env: flags.env ?? [],
     slot: first?.Slot,
-    nodeId: hasVolumes ? await findVolumeNode(api, service, { first, nodes }, what) : undefined,
+    nodeId: await findVolumeNode(api, service, first, what),
   });
   const stop = new AbortController();
   const interrupt = (signal: NodeJS.Signals): void => {
@@ -97,32 +95,18 @@ async function runOneOff(name: string, args: readonly string[], flags: OneOffFla
 }
 
 /**
- * The task whose volumes the job gets. Only its node has to answer: the job may be meant to repair
- * the data of a task that fails, and must not get a healthy replica's instead.
- */
-export function pickVolumeTask(
-  tasks: readonly ApiTask[],
-  nodes: readonly ApiNode[],
-): ApiTask | undefined {
-  const oldestFirst = tasks
-    .filter(({ NodeID, DesiredState }) => NodeID !== undefined && DesiredState !== "remove")
-    .sort((a, b) => a.CreatedAt.localeCompare(b.CreatedAt));
-  const newest = new Map(oldestFirst.map((task) => [getTaskSlot(task), task]));
-  return pickTasks([...newest.values()], nodes)[0];
-}
-
-/**
  * The node to constrain the job to. On another one, a volume of the same name is another directory.
  * An ended task's volume may have been moved since, so the manager decides then, if it can.
  */
 async function findVolumeNode(
   api: ApiClient,
   service: ApiService,
-  { first, nodes }: { readonly first: ApiTask | undefined; readonly nodes: readonly ApiNode[] },
+  first: ApiTask | undefined,
   what: string,
 ): Promise<string | undefined> {
-  if (first === undefined) return undefined;
-  const node = nodes.find(({ ID }) => ID === first.NodeID);
+  const mounts = listNamedVolumeMounts({ ...service.Spec.TaskTemplate?.ContainerSpec });
+  if (first === undefined || mounts.length === 0) return undefined;
+  const node = (await callRoute(api, "GET /nodes", what)).find(({ ID }) => ID === first.NodeID);
   if (first.Status.State === "running" && node?.Status.State === "ready") return node.ID;
   const { pinnedServices } = await fetchVolumeList(api, what);
   return pinnedServices.includes(getServiceName(service)) ? undefined : node?.ID;
@@ -139,7 +123,12 @@ interface Job {
 async function followJob(job: Job): Promise<number> {
   const deadline = performance.now() + PLACEMENT_TIMEOUT_MS;
   let shown: string | undefined;
+  let explainsAt = performance.now() + PLACEMENT_NOTICE_MS;
   const started = await waitForTask(job, ({ NodeID, Status }) => {
+    if (NodeID === undefined && Status.Err !== undefined && performance.now() > explainsAt) {
+      printNotice(`Waiting: ${Status.Err}`);
+      explainsAt = Number.POSITIVE_INFINITY;
+    }
     if (NodeID === undefined && performance.now() > deadline) {
       throw new CommandError(`Cannot ${job.what}: ${Status.Err ?? "no node took the task"}`);
     }

@@ -1,6 +1,5 @@
 import type { ApiNode, ApiTask } from "@skein/common/api/objects";
 import { expect } from "chai";
-import { pickVolumeTask } from "../service/one-off.ts";
 import { pickRunningTasks } from "./pick-task.ts";
 
 const NODES = [
@@ -10,7 +9,7 @@ const NODES = [
 
 function task(Slot: number, status: object = {}, more: object = {}): ApiTask {
   const Status = { State: "running", Message: "healthy", ContainerStatus: { PID: 7 }, ...status };
-  return { Slot, NodeID: "up", DesiredState: "running", CreatedAt: "2", Status, ...more } as never;
+  return { Slot, NodeID: "up", DesiredState: "running", Status, ...more } as never;
 }
 
 const LOST = { NodeID: "lost" };
@@ -37,18 +36,5 @@ describe("the tasks that can run a command", () => {
       task(5, {}, { DesiredState: "complete" }),
     ];
     expect(pick(...tasks)).to.deep.equal([5]);
-  });
-});
-
-describe("the task whose volumes a one-off command gets", () => {
-  it("is the first, even if it has failed", () => {
-    expect(pickVolumeTask([task(2), task(1, { State: "failed" })], NODES)?.Slot).to.equal(1);
-  });
-
-  it("is on a ready node, but is no predecessor of a task on a lost one", () => {
-    const earlier = task(1, { State: "shutdown" }, { CreatedAt: "1" });
-    const lost = task(1, {}, LOST);
-    expect(pickVolumeTask([lost, earlier, task(2)], NODES)?.Slot).to.equal(2);
-    expect(pickVolumeTask([lost, earlier], NODES)).to.equal(lost);
   });
 });
