@@ -29,9 +29,11 @@ services:
     networks: [default, patroni]
     # HAProxy takes every member for the primary until it has checked it.
     healthcheck: { <<: *patience, test: sleep 2 && pg_isready -h 127.0.0.1 -U postgres }
+    # Skein resets the connections to a lost server's task once it has replaced that task. It
+    # replaces no task of a global service, whose clients would wait for TCP's timeout.
     deploy:
-      mode: global
-      labels: { <<: *keep-image, skein.lb.policy: prefer-local }
+      replicas: 3
+      labels: *keep-image
 
   # Patroni runs PostgreSQL, as the primary or as a standby.
   pg:
@@ -82,6 +84,8 @@ services:
       labels:
         <<: *keep-image
         skein.schedule: "45 * * * *"
+        # While the volume's server is down, the job writes a new dump on another one.
+        skein.placement.volumes: failover
 
 networks:
   patroni: { internal: true }
