@@ -135,6 +135,7 @@ const ONLY_LONG = [
   "test/machines/releases.test.ts", // test/released
   "test/machines/node-data.test.ts", // volumes/restore-waits.test.ts, and stack/bind-data.test.ts
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts
+  "test/machines/split-brain.test.ts", // the file of that name in test/sim
   "test/production/bad-deployments.test.ts", // test/sim/deployments, and test/cli/trial.test.ts
   "test/production/daily-work.test.ts", // test/production/production.test.ts
   "test/production/guides.test.ts", // production.test.ts, and test/cli/manual-yaml.test.ts

@@ -3,7 +3,7 @@ import { must } from "@skein/common/assert";
 import type { Dial, DialTarget, Link, LinkCloseInfo, LinkReceiver } from "@skein/common/io/network";
 import { chooseTlsTimeoutMs } from "@skein/common/io/tls-timeout";
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
-import { readRefusalCause } from "@skein/common/trust/refusal-cause";
+import { readRefusalCause, SPLIT_REFUSAL } from "@skein/common/trust/refusal-cause";
 import type { SimProcessClock } from "./sim-clock.ts";
 import { SimLink } from "./sim-link.ts";
 import type { Endpoint, Service } from "./sim-network.ts";
@@ -127,7 +127,8 @@ export class SimDial implements Dial {
       const reason = `This node belongs to cluster ${own.clusterId}, not ${dialler.clusterId}.`;
       return { kind: "forbidden", reason };
     }
-    const isRemoval = service.owner.removed.has(dialler.nodeId);
+    const isRemoval = service.owner.removed.has(dialler.nodeId) && path !== "/split-brain";
+    if (isRemoval && service.owner.isSplit()) return { kind: "forbidden", reason: SPLIT_REFUSAL };
     const refuse = (reason: string): LinkCloseInfo => {
       const isFormer = (node: string): boolean => this.#endpoint.removed.has(node);
       const cause = readRefusalCause({ by: own, isRemoval, reason }, dialler.clusterId, isFormer);
@@ -206,7 +207,7 @@ export class SimDial implements Dial {
       this.#misfit(`${address}: the node at this address is ${nodeId}, not ${expect}`);
     } else if (expectRole !== undefined && expectRole !== role) {
       this.#misfit(`${address}: node ${nodeId} is a ${role}, not a ${expectRole}`);
-    } else if (this.#endpoint.removed.has(nodeId)) {
+    } else if (this.#endpoint.removed.has(nodeId) && this.#target.path !== "/split-brain") {
       this.#misfit(`Node ${nodeId} was removed from the cluster.`);
     } else {
       this.#finish();

@@ -50,6 +50,8 @@ export interface SimEndpoint extends Network {
   ): Listener & { port(): number };
   /** Refuses these nodes as removed, and closes their links. */
   setRemoved(nodes: Iterable<string>): void;
+  /** While this returns true, a removed node is refused without being told why. */
+  isSplit: () => boolean;
   /** kill -9: the process stops for good, its ports refuse dials, and its links close. */
   kill(): void;
 }
@@ -243,6 +245,7 @@ export class Endpoint implements SimEndpoint {
   /** Dials that have reached this process but are not yet accepted or refused. */
   readonly knocking = new Set<SimDial>();
   removed: ReadonlySet<string> = new Set();
+  isSplit = (): boolean => false;
   readonly #addresses = new Set<string>();
 
   constructor(network: SimNetwork, process: SimProcess) {

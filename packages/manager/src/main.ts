@@ -69,6 +69,7 @@ import { listManagerAddresses } from "./replication/redirect.ts";
 import {
   loadLogIncarnation,
   markMemberStarted,
+  readDroppedMembers,
   replaceRaftMember,
 } from "./replication/shell/member-file.ts";
 import {
@@ -105,14 +106,13 @@ interface Adapters {
   readonly random: ReturnType<typeof systemRandom>;
 }
 
-const USAGE = `Usage: skein-manager --state-dir DIR [--force-new-cluster]
+const USAGE = `Usage: skein-manager --state-dir DIR
 
 The manager process of a node. skein up or the node's worker process starts it.
 To start a cluster, run skein up, or skein install and skein swarm init on a server.
 
-  --state-dir DIR      The directory of a node that is a manager
-  --api-port PORT      Also serve the API on this TCP port from now on, or 0 for none
-  --force-new-cluster  Continue as the only manager, after the majority was lost
+  --state-dir DIR  The directory of a node that is a manager
+  --api-port PORT  Also serve the API on this TCP port from now on, or 0 for none
 `;
 
 if (process.argv.includes("--help") || process.argv.includes("-h")) {
@@ -246,7 +246,8 @@ function readMemberKnowledge(): MemberKnowledge | undefined {
   if (running === undefined) return undefined;
   const { view, ready: isLeader, lastLeaderNode: lastLeader } = running;
   const { configuration, leader } = running.status().raft;
-  return { view, configuration, isLeader, hasLeader: leader !== undefined, lastLeader };
+  const isSplit = running.rivals.length > 0;
+  return { view, configuration, isLeader, hasLeader: leader !== undefined, lastLeader, isSplit };
 }
 
 function createAdapters(directory: string): Adapters {
@@ -321,6 +322,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     ...adapters,
     raftId,
     incarnation: loadLogIncarnation(stateDir, random),
+    dropped: readDroppedMembers(stateDir),
     resolveAccess: (job, done) => offsite?.resolveAccess(job, done),
     signTables: adapters.signer.sign,
     deflate: deflateMessage,

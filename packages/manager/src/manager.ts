@@ -8,7 +8,7 @@ import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import type { RaftId, RequestId } from "@skein/common/ids";
 import { LOG_EVENTS } from "@skein/common/io/log";
-import type { LinkAcceptor, Listener } from "@skein/common/io/network";
+import type { LinkAcceptor, Listener, RefusalCause } from "@skein/common/io/network";
 import { getListenHost } from "@skein/common/model/node-config";
 import { fail } from "@skein/common/result";
 import type { Instant } from "@skein/common/time";
@@ -40,8 +40,11 @@ import {
 import { reportQueueDepths } from "./replication/report-depths.ts";
 import { classifyReserveUse } from "./replication/reserve.ts";
 import { SnapshotExchange } from "./replication/snapshot-exchange.ts";
+import { SplitBrainDetector } from "./replication/split-brain.ts";
 import { StateDigestChecker } from "./replication/state-audit.ts";
 import { StoreStateMachine } from "./replication/state-machine.ts";
+import type { ManagerLog } from "./replication/status.ts";
+import type { Suspect } from "./replication/suspects.ts";
 import { createRaftRequestIdSource } from "./replication/tokens.ts";
 import { WriteLatency } from "./replication/write-latency.ts";
 import type { Command } from "./store/command.ts";
@@ -59,6 +62,7 @@ export class Manager {
   readonly #peers: RaftPeers;
   readonly #snapshots: SnapshotExchange;
   readonly #membership: RaftMembership;
+  readonly #splitBrain: SplitBrainDetector;
   readonly #proposals: PendingProposals;
   readonly #batcher: Batcher<Proposal>;
   readonly #reads: PendingReads;
@@ -114,6 +118,13 @@ export class Manager {
     });
     this.#driver = this.#createDriver();
     this.#peers = this.#createPeers();
+    this.#splitBrain = new SplitBrainDetector({
+      deps,
+      view: this.view,
+      configuration: () => this.#raft.status().configuration,
+      linearize: (done) => this.linearize(done),
+      broadcast: (notice) => this.#peers.notify(notice),
+    });
     this.#snapshots = new SnapshotExchange(deps, this.#state, this.#driver);
     this.#membership = new RaftMembership({
       deps,
@@ -150,6 +161,15 @@ export class Manager {
     return this.#lastLeaderNode;
   }
 
+  get rivals(): readonly string[] {
+    return this.#splitBrain.listRivals();
+  }
+
+  listLogs(): readonly ManagerLog[] {
+    const { nodeId, address } = this.#deps.config;
+    return [{ nodeId, address, end: this.#raft.status() }, ...this.#peers.listLogs()];
+  }
+
   /** Listens and joins Raft. `ready` gets the system's error text if the port cannot be bound. */
   start(ready: (error: string | undefined) => void): void {
     const { config, network, extraPaths } = this.#deps;
@@ -162,6 +182,7 @@ export class Manager {
         "/raft": restrictToManagers(this.#peers.accept),
         "/snapshot": restrictToManagers(this.#snapshots.transfers.accept),
         "/members": restrictToManagers(this.#membership.accept),
+        "/split-brain": this.#splitBrain.accept,
         "/dispatch": dispatch,
         "/withdrawals": createWithdrawalResponder({ ...this.#deps, view: this.view, isLeader }),
         "/ping": () => createNoopLinkReceiver,
@@ -253,6 +274,7 @@ export class Manager {
     this.#duties = undefined;
     this.#snapshots.close();
     this.#membership.close();
+    this.#splitBrain.close();
     this.#proposals.close();
     this.#reads.close();
     this.#driver.close();
@@ -266,6 +288,18 @@ export class Manager {
     this.#applyConfiguration(this.#raft.status().configuration);
     this.#driver.submit({ kind: "wake" });
     this.#membership.start();
+    this.#splitBrain.start();
+  }
+
+  /**
+   * A manager with a leader may hold writes that the refusing side lacks, so it stays. One that its
+   * own side has removed soon has no leader, and obeys the next refusal.
+   */
+  #onRefusal(cause: RefusalCause, by: Suspect): void {
+    const isRemoval = cause === "removed" || cause === "expelled";
+    const hasOtherLeader = this.#leader !== undefined && this.#leader !== by.id;
+    if (isRemoval && hasOtherLeader) this.#splitBrain.refusedBy(by);
+    else this.#membership.expelled(cause);
   }
 
   #applyConfiguration(configuration: RaftConfiguration): void {
@@ -342,6 +376,7 @@ export class Manager {
     // The term's first commit shows how slow disks and links are.
     if (isElected && this.#electedAt !== undefined) this.#slowness.record(this.#electedAt);
     this.#leader = effect.leader;
+    if (effect.leader === undefined) this.#peers.sendLogEnd();
     if (effect.leader !== undefined) this.#lastLeaderNode = this.#peers.nodeOf(effect.leader);
     if (role !== "leader" && effect.leader !== undefined) this.#isColdStart = false;
     this.#floorRaiser?.close();
@@ -443,7 +478,10 @@ export class Manager {
       address: `${config.address}:${config.managerPort}`,
       incarnation: this.#deps.incarnation,
       clusterVersion: () => this.view.cluster?.clusterVersion ?? 0,
-      expelled: (expulsion) => this.#membership.expelled(expulsion),
+      expelled: (cause, by) => this.#onRefusal(cause, by),
+      rival: (notice) => this.#splitBrain.remember(notice),
+      isSplit: () => this.rivals.length > 0,
+      logEnd: () => this.#raft.status(),
       received: (from, message) => {
         const isOutdated = message.kind === "heartbeat" && showsLostEntries(message, this.#raft);
         if (isOutdated) this.#membership.expelled("disk-lost");

@@ -29,6 +29,8 @@ export interface ForcedCluster {
   /** The state that recovery would find after that write. */
   readonly recovered: RecoveredRaftState;
   readonly removed: readonly RaftId[];
+  /** The addresses of the configuration that was replaced. */
+  readonly addresses: RaftConfiguration["addresses"];
   readonly keptTo: LogIndex;
 }
 
@@ -55,6 +57,7 @@ export function forceNewCluster(recovered: RecoveredRaftState, self: RaftId): Fo
     entries: [entry],
     recovered: { hardState: next, snapshot, entries: [...entries, entry] },
     removed: others,
+    addresses: previous.addresses,
     keptTo,
   };
 }

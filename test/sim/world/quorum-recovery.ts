@@ -18,6 +18,8 @@ const STEP_MS = 30_000;
 const ROUND_MS = 8000;
 /** It outlasts the shortest election timeout. */
 const SLOW_HANDSHAKE_MS = 700;
+/** It outlasts the time for which a manager remembers another side. */
+const SPLIT_MS = 20_000;
 
 interface Recovery {
   readonly world: World;
@@ -34,16 +36,23 @@ export const RECOVERIES = {
     for (const node of old) node.startManager();
     world.until("the old managers stop", STEP_MS, () => {
       assert(!old.some(leads), () => "a removed manager leads");
+      assert(!world.managers.some(reportsSplit), () => "a split brain is reported");
       return old.every(isStopped);
     });
   },
 
-  "a second leader stops when it reaches the survivor": (recovery: Recovery): void => {
-    const { world, old } = recovery;
+  "a second leader is reported, and runs until it is given up": (recovery: Recovery): void => {
+    const { world, survivor, old } = recovery;
     force(recovery);
     remove(world, old);
     startApart(recovery);
+    world.until("its workers are back", STEP_MS, () => old.every((node) => node.hasSession));
     world.network.heal();
+    expectSplit(world, [survivor], old);
+
+    for (const node of old) node.lose();
+    world.until("the report ends", STEP_MS, () => !reportsSplit(survivor));
+    for (const node of old) node.startManager();
     world.until("the old managers stop", STEP_MS, () => old.every(isStopped));
   },
 
@@ -133,7 +142,7 @@ export function tryQuorumRecovery(seed: number, recover?: (recovery: Recovery) =
 }
 
 /** Only a cluster with a certificate authority keeps a deny list. Its keys are never used here. */
-function startCluster(world: World): void {
+export function startCluster(world: World): void {
   world.start();
   world.until("all sessions", STEP_MS, () => world.nodes.every((node) => node.hasSession));
   const {
@@ -194,7 +203,29 @@ function startApart({ world, survivor, old }: Recovery): void {
   world.until("a second leader", STEP_MS, () => old.some(leads));
 }
 
-function leads(node: SimNode): boolean {
+/** Every manager names the other side, and goes on doing so with its log and its leader. */
+export function expectSplit(world: World, ...sides: readonly (readonly SimNode[])[]): void {
+  const managers = sides.flat();
+  const listIds = (): string => managers.map(({ raftId }) => raftId).join();
+  const before = listIds();
+  world.until("both sides report", STEP_MS, () => managers.every(reportsSplit));
+  for (let waitedMs = 0; waitedMs < SPLIT_MS; waitedMs += 1000) {
+    world.run(1000);
+    assert(managers.every(reportsSplit), () => "a manager has stopped reporting");
+  }
+  assert(listIds() === before, () => `${before} became ${listIds()}`);
+  for (const side of sides) {
+    assert(side.some(leads), () => "a side has no leader");
+    const named = side.flatMap(({ manager }) => manager?.rivals ?? []);
+    assert(!side.some(({ name }) => named.includes(name)), () => `a side names itself: ${named}`);
+  }
+}
+
+export function reportsSplit(node: SimNode): boolean {
+  return (node.manager?.rivals.length ?? 0) > 0;
+}
+
+export function leads(node: SimNode): boolean {
   return node.manager?.ready === true;
 }
 

@@ -9,12 +9,13 @@ import type { RefusalCause } from "@skein/common/io/network";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { Manager } from "@skein/manager/manager";
 import type { ManagerDeps } from "@skein/manager/replication/dependencies";
+import type { Suspect } from "@skein/manager/replication/suspects";
 import { openRaftStorage } from "@skein/raft/wal/open-storage";
 import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";
 import type { SimRandom } from "../sim-random.ts";
-import { followDenyList, openForcedStorage } from "./manager-shell.ts";
+import { followDenyList, forceStorage } from "./manager-shell.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { SimDataPlane } from "./sim-data-plane.ts";
 import { SimEngine, SimMachine } from "./sim-engine.ts";
@@ -67,6 +68,8 @@ export class SimNode {
   #isSwitchedOff = false;
   /** How often the manager's disk was wiped. Each wipe gives the manager a new Raft id. */
   #wipes = 0;
+  /** The members that a forced new cluster dropped. The list is lost with the log. */
+  #dropped: Suspect[] = [];
   /** The worker's saved deny list. */
   #denied: readonly string[] = [];
   /** The mark of a removed node. No manager starts while it is set. */
@@ -159,6 +162,7 @@ export class SimNode {
   wipeManager(): void {
     this.killManager(true);
     this.#wipes += 1;
+    this.#dropped = [];
     this.#managerDisk = new NodeDisk(this.#options.random.fork(`manager-disk-${this.#wipes}`));
   }
 
@@ -173,7 +177,7 @@ export class SimNode {
     const bootstrap = this.#wipes === 0 ? (this.config.bootstrap ?? []) : [];
     const random = this.#options.random.fork(`manager-${this.#lives}`);
     const log = this.#log("manager");
-    (isForced ? openForcedStorage : openRaftStorage)(
+    (isForced ? forceStorage(this.#dropped) : openRaftStorage)(
       {
         disk: this.#managerDisk.disk,
         directory: "raft",
@@ -195,6 +199,7 @@ export class SimNode {
           raftId: id,
           incarnation: `${this.name}-${this.#wipes}`,
           announceTo: () => this.config.managers,
+          dropped: this.#dropped,
           expelled: (why) => this.#expelled(process, why),
           clock: process.clock,
           random,

@@ -18,6 +18,8 @@ export const clusterProblemSchema = v.object({
   remedy: v.string(),
   /** The nodes of `skein start` in the remedy. */
   nodesToStart: v.exactOptional(v.array(v.string())),
+  /** The node of `skein force-new-cluster` in the remedy. */
+  survivor: v.exactOptional(v.string()),
   /** How often a task failed in a row. The task's output has the details. */
   failures: v.exactOptional(v.number()),
   /** True if waiting will not help, because the program listens on another port. */

@@ -75,6 +75,7 @@ export type LinkPath =
   | "/raft"
   | "/snapshot"
   | "/members"
+  | "/split-brain"
   | "/bundles"
   | "/dispatch"
   | "/withdrawals"

@@ -5,6 +5,7 @@ export type ProblemSeverity = "critical" | "warning";
 
 export const PROBLEM_SEVERITIES = {
   "no-majority": "critical",
+  "split-brain": "critical",
   "manager-unreachable": "warning",
   "majority-on-one-machine": "warning",
   outage: "critical",

@@ -18,6 +18,8 @@ const NEEDS_MANAGER: Readonly<Record<LinkPath, boolean | ((query: Query) => bool
   "/logs": true,
   "/node": true,
   "/bundles": (query) => query.has("keep") || query.has("have"),
+  // The other side may have demoted the caller, so only its certificate counts (peer-check.ts).
+  "/split-brain": false,
   "/dispatch": false,
   "/withdrawals": false,
   "/log-copies": false,

@@ -9,6 +9,9 @@ export const REFUSAL_CODES = {
   "too-old": "[too-old]",
 } as const;
 
+/** It has no code, so it stops nobody. The user chooses which side goes on. */
+export const SPLIT_REFUSAL = "two sides of this cluster lead: see skein status";
+
 export interface Refusal {
   readonly by: PeerIdentity | undefined;
   /** The listener has the dialler on its deny list. */

@@ -13,6 +13,7 @@ export interface ListedProblem extends DashboardProblem {
 /** By the problem's kind. `*` stands for the name of its object. */
 export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "no-majority": "No majority",
+  "split-brain": "Two sides of the cluster lead",
   "manager-unreachable": "A manager is unreachable",
   "majority-on-one-machine": "The majority depends on one machine",
   outage: "Several nodes are unreachable",

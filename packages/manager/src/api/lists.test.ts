@@ -308,7 +308,7 @@ describe("problems", () => {
         "missing: manager-1 (127.0.1.1:2377) for 12 s",
       remedy:
         "start manager-1, or check the network to 127.0.1.1:2377; " +
-        "if a majority is permanently lost: skein force-new-cluster on a survivor",
+        "if a majority is permanently lost, run skein force-new-cluster on a survivor",
     });
     const weak = {
       ...healthy,

@@ -16,6 +16,7 @@ import type { RaftStatus } from "@skein/raft/status";
 import type { RaftStorage } from "@skein/raft/wal/raft-storage";
 import type { StoreRecorder } from "../recording/store-recorder.ts";
 import type { SecretDecryptor } from "../store/open-secret.ts";
+import type { Suspect } from "./suspects.ts";
 
 export type OffsiteJob = VolumeJobOf<"backup" | "restore">;
 
@@ -32,6 +33,8 @@ export interface ManagerDeps {
   readonly incarnation?: string;
   /** Addresses ("127.0.1.1:2377") to announce this manager to while it is not a member. */
   readonly announceTo?: () => readonly string[];
+  /** The members that this manager dropped when it forced a new cluster. */
+  readonly dropped?: readonly Suspect[];
   /** Adds this manager's signature to the route and member tables that are sent to workers. */
   readonly signTables?: (message: MessageToWorker) => MessageToWorker;
   /** Called when this node or its Raft id is rejected permanently. The process must exit. */

@@ -18,12 +18,21 @@ import type {
 import type { Random } from "@skein/common/io/random";
 import { OLD_CLUSTER_STEPS, PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import type { Instant } from "@skein/common/time";
+import { SPLIT_REFUSAL } from "@skein/common/trust/refusal-cause";
 import { decode, encode } from "@skein/common/wire/codec";
 import { type RaftConfiguration, type RaftMessage, raftMessageSchema } from "@skein/raft/protocol";
 import { isExpelled } from "@skein/raft/quorum";
 import { COMMAND_VERSION, COMMAND_VERSION_MIN } from "../store/command-version.ts";
 import { EXPULSION_MESSAGES } from "./member-messages.ts";
-import { type DigestMessage, type RaftPeerNotice, raftPeerNoticeSchema } from "./peer-messages.ts";
+import {
+  type DigestMessage,
+  type LogEnd,
+  type RaftPeerNotice,
+  type RivalNotice,
+  raftPeerNoticeSchema,
+} from "./peer-messages.ts";
+import type { ManagerLog } from "./status.ts";
+import type { Suspect } from "./suspects.ts";
 
 /** First delay before a manager redials another manager. It doubles up to the maximum. */
 const REDIAL_MS_MIN = 50;
@@ -31,6 +40,8 @@ const REDIAL_MS_MIN = 50;
 const REDIAL_MS_MAX = 1000;
 /** Longest time for which a manager that starts puts off its campaign for a silent peer. */
 const FIRST_DIAL_MS = 1000;
+/** A manager with an older command version logs `log-end` and `rival` as malformed. */
+const NOTICES_VERSION = 18;
 
 export interface RaftPeersOptions {
   readonly self: RaftId;
@@ -48,10 +59,13 @@ export interface RaftPeersOptions {
   received(from: RaftId, message: RaftMessage): void;
   /** Called when a peer sends the digest of its state. */
   digest(from: RaftId, message: DigestMessage): void;
+  rival(notice: RivalNotice): void;
+  isSplit(): boolean;
+  logEnd(): LogEnd;
   linked(peer: RaftId): void;
   gone(peer: RaftId): void;
   /** Called when a peer says that this member is expelled from the cluster. */
-  expelled(expulsion: RefusalCause): void;
+  expelled(expulsion: RefusalCause, by: Suspect): void;
 }
 
 interface Peer {
@@ -81,6 +95,7 @@ export class RaftPeers {
   readonly #reportedAddresses = new Map<RaftId, string>();
   /** The highest command version that each connected peer supports. */
   readonly #versions = new Map<RaftId, number>();
+  readonly #logEnds = new Map<RaftId, LogEnd>();
   /** Peers whose refusal is logged already. They keep dialling. */
   readonly #belowFloor = new Set<RaftId>();
   /** Members whose log is out of space, including this member. */
@@ -194,8 +209,29 @@ export class RaftPeers {
     for (const { link } of this.#peers.values()) link?.send(encode(notice));
   }
 
+  notify(notice: RaftPeerNotice, to: Iterable<RaftId> = this.#peers.keys()): void {
+    for (const id of to) {
+      const isRead = (this.#versions.get(id) ?? 0) >= NOTICES_VERSION;
+      if (isRead) this.#peers.get(id)?.link?.send(encode(notice));
+    }
+  }
+
+  sendLogEnd(to?: readonly RaftId[]): void {
+    const { lastTerm, lastIndex } = this.#options.logEnd();
+    this.notify({ kind: "log-end", lastTerm, lastIndex }, to);
+  }
+
+  /** The linked peers, also those that this manager's configuration is too old to list. */
+  listLogs(): readonly ManagerLog[] {
+    return [...this.#peers.values()]
+      .filter(({ link }) => link !== undefined)
+      .map(({ id, nodeId, address }) => ({ nodeId, address, end: this.#logEnds.get(id) }));
+  }
+
   #onNotice(from: RaftId, notice: RaftPeerNotice): void {
     if (notice.kind === "digest") this.#options.digest(from, notice);
+    else if (notice.kind === "log-end") this.#logEnds.set(from, notice);
+    else if (notice.kind === "rival") this.#options.rival(notice);
     else if (notice.isFull) this.#full.add(from);
     else this.#full.delete(from);
   }
@@ -236,6 +272,7 @@ export class RaftPeers {
         this.#incoming.set(from, (this.#incoming.get(from) ?? new Set()).add(link));
         if (address !== null) this.#recordAddress(from, { nodeId: identity.nodeId, address });
         this.#wakeDial(from);
+        this.sendLogEnd([from]);
       },
       message: (bytes) => this.#receive(from, bytes),
       closed: () => this.#onIncomingClosed(from, open),
@@ -266,7 +303,8 @@ export class RaftPeers {
 
   #checkPeer(from: RaftId, node: NodeId, incarnation: string | undefined): string | undefined {
     const configuration = this.#configuration;
-    if (configuration && isExpelled(configuration, from)) return EXPULSION_MESSAGES.expelled;
+    if (configuration && isExpelled(configuration, from))
+      return this.#options.isSplit() ? SPLIT_REFUSAL : EXPULSION_MESSAGES.expelled;
     const member = configuration?.addresses[from];
     if (member !== undefined && member.nodeId !== node)
       return `Raft member ${from} is another node`;
@@ -284,6 +322,7 @@ export class RaftPeers {
     if (links.size > 0) return;
     this.#incoming.delete(from);
     this.#versions.delete(from);
+    this.#logEnds.delete(from);
     const peer = this.#peers.get(from);
     const isKnown = this.#configuration?.addresses[from] !== undefined;
     if (peer !== undefined && !isKnown) this.#drop(peer);
@@ -299,6 +338,10 @@ export class RaftPeers {
     const message = decode(raftMessageSchema, bytes);
     if (message.ok) {
       if (message.value.kind === "timeout-now") this.#transfer = { from, term: message.value.term };
+      if (message.value.kind === "pre-vote") {
+        this.#logEnds.set(from, message.value);
+        this.sendLogEnd([from]);
+      }
       this.#options.received(from, message.value);
       return;
     }
@@ -342,6 +385,7 @@ export class RaftPeers {
     peer.since = this.#options.clock.now();
     peer.backoffMs = REDIAL_MS_MIN;
     this.#options.log.write("info", "manager linked", { peer: peer.id, address: peer.address });
+    this.sendLogEnd([peer.id]);
     this.#options.linked(peer.id);
   }
 
@@ -359,7 +403,7 @@ export class RaftPeers {
       return;
     }
     if (end.kind === "refused") this.#options.gone(peer.id);
-    if (end.cause !== undefined) this.#options.expelled(end.cause);
+    if (end.cause !== undefined) this.#options.expelled(end.cause, peer);
     else peer.hasResponded = true;
     const wait = peer.backoffMs + this.#options.random.below(peer.backoffMs);
     peer.backoffMs = Math.min(peer.backoffMs * 2, REDIAL_MS_MAX);

@@ -1,4 +1,21 @@
 /** What a manager knows of Raft and of the other managers. */
+import type { LogEnd } from "./peer-messages.ts";
+
+export interface ManagerLog {
+  readonly nodeId: string;
+  readonly address: string;
+  /** Undefined until the manager has reported it. */
+  readonly end: LogEnd | undefined;
+}
+
+/** The logs that none is newer than, by Raft's comparison: last term, then last index. */
+export function listNewestLogs(logs: readonly ManagerLog[] = []): readonly ManagerLog[] {
+  const isNewer = (a: LogEnd, b: LogEnd): boolean =>
+    a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
+  return logs.filter(
+    ({ end }) => end && !logs.some((other) => other.end && isNewer(other.end, end)),
+  );
+}
 
 /** A Raft member as one manager sees it. */
 export interface RaftMemberInfo {
@@ -23,6 +40,10 @@ export interface ReplicationStatus {
   readonly reachable: ReadonlyMap<string, boolean>;
   /** Raft's members as this manager knows them. */
   readonly members: readonly RaftMemberInfo[];
+  /** The logs of this manager and of those that it reaches. */
+  readonly logs?: readonly ManagerLog[];
+  /** The managers of another side that leads too (split-brain.ts). */
+  readonly rivals?: readonly string[];
   readonly quorum: { readonly voters: number; readonly contact: number };
   readonly commit: number;
   readonly applied: number;

@@ -43,6 +43,10 @@ export class MemberCheck implements PeerCheck {
     return isKnownToBeGone(known, peer.nodeId) ? "removed" : "refused";
   }
 
+  isSplit(): boolean {
+    return this.#read()?.isSplit === true;
+  }
+
   /** The members that were lately refused for their certificates, and have not connected since. */
   listExpired(): ReadonlyMap<NodeId, ShownExpiry> {
     const nodes = this.#read()?.view.nodes;

@@ -23,6 +23,7 @@ export interface MemberKnowledge {
   readonly hasLeader: boolean;
   /** The node of the latest leader, which a manager that is behind may not list yet. */
   readonly lastLeader: string | undefined;
+  readonly isSplit?: boolean;
 }
 
 export interface ManagerClaim {

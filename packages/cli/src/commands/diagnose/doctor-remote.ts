@@ -45,7 +45,7 @@ export interface DoctorFlags extends GlobalFlags {
   readonly machine?: boolean;
 }
 
-/** Without `--strict`, only a lost quorum or a copied node fails it, and only in text output. */
+/** Without `--strict`, only a severe problem fails it, and only in text output. */
 function setDoctorExitCode(
   { strict, json }: DoctorFlags,
   isSevere: boolean,
@@ -73,7 +73,9 @@ export async function printDiagnosis(
   const machines = { ...checked, findings: checked.findings.filter(isNew) };
   const isIncomplete = machines.notes.some(({ check }) => check === "unchecked");
   const findings = [...problems, ...machines.findings];
-  const isSevere = !quorum.hasQuorum || problems.some(({ kind }) => kind === "node-copied");
+  const isSevere =
+    !quorum.hasQuorum ||
+    problems.some(({ kind }) => kind === "node-copied" || kind === "split-brain");
   setDoctorExitCode(flags, isSevere, findings.length > 0 || isIncomplete);
   if (flags.json === true)
     return printJson({ quorum, findings, notes: machines.notes, withoutLeader });

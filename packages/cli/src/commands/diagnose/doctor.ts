@@ -129,7 +129,13 @@ function findRemovedNodes(
 
 /** The local managers were examined directly. A majority may depend on joined ones too. */
 function isNotYetReported({ managers }: LocalManagers, problem: ClusterProblem): boolean {
-  const kinds = ["process-stalled", "no-majority", "majority-on-one-machine", ...SHORTAGE_CHECKS];
+  const kinds = [
+    "process-stalled",
+    "no-majority",
+    "split-brain",
+    "majority-on-one-machine",
+    ...SHORTAGE_CHECKS,
+  ];
   if (kinds.includes(problem.kind ?? "")) return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
   const [kind = "", name = ""] = problem.object.split(" ");

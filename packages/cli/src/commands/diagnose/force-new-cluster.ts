@@ -2,18 +2,18 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isNonManagerStatus } from "@skein/common/api/status-response";
-import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
+import { ApiClient } from "../../api/client.ts";
 import { READY_POLL_MS } from "../../limits.ts";
-import { findManagerPid } from "../../local/cluster-file.ts";
+import { findManagerPid, toSocketPath } from "../../local/cluster-file.ts";
 import { explainLostNode } from "../../local/lost-nodes.ts";
 import { fetchManagerStatus } from "../../local/manager-status.ts";
 import { startNode, type TargetNode } from "../../local/nodes.ts";
 import { getNodeDirectory } from "../../local/paths.ts";
 import { waitForProcessExit } from "../../local/processes.ts";
 import { compareNames } from "../../output/order.ts";
-import { callApi, callRoute, connectApi } from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
 import {
   CommandError,
   formatClusterFlag,
@@ -34,6 +34,7 @@ const WHAT = "force a new cluster";
 const FIND_LEADER_MS = 3000;
 /** The wait for the survivor to start with its new configuration. */
 const APPLY_TIMEOUT_MS = 10_000;
+const FORCE = { method: "POST", path: "/swarm/init", body: { ForceNewCluster: true } } as const;
 
 export async function forceNewCluster(name: string | undefined, flags: GlobalFlags): Promise<void> {
   const found = findLocalManagers(flags);
@@ -53,11 +54,17 @@ export async function forceNewCluster(name: string | undefined, flags: GlobalFla
     );
   }
   const own = probes.find((probe) => probe.node.id === node.id)?.status;
-  if (own?.members.length === 0) throw new CommandError(EMPTY_LOG_MESSAGE);
+  if (own === undefined) {
+    const remedy = `Run skein kill ${node.name}, and try again.`;
+    throw new CommandError(`Cannot ${WHAT}: ${node.name} does not respond\n${remedy}`);
+  }
+  // A local manager makes its checks, and then responds that it cannot restart itself.
+  const checked = await new ApiClient([toSocketPath(node.api)]).call(FORCE);
+  if (!checked.ok && checked.error.status !== 501) throw toCommandError(checked.error, WHAT);
 
   await restartAlone({ stateDir, node });
 
-  const managers = (own ?? best)?.nodes.filter(({ role }) => role === "manager") ?? local.managers;
+  const managers = own.nodes.filter(({ role }) => role === "manager");
   const others = managers.filter(({ id }) => id !== node.id).map((manager) => manager.name);
   printForcedCluster(node.name, others, flags);
 }
@@ -71,10 +78,10 @@ function chooseSurvivor(
       `Cannot ${WHAT}: no manager was specified\nRun: skein force-new-cluster NODE`,
     );
   }
-  const node = managers.find((manager) => manager.name === name);
+  const node = managers.find((manager) => manager.name === name || manager.id === name);
   if (node === undefined) throw new CommandError(`Cannot ${WHAT}: manager ${name} not found`);
 
-  const lost = explainLostNode(stateDir, name);
+  const lost = explainLostNode(stateDir, node.name);
   if (lost !== undefined)
     throw new CommandError(`Cannot ${WHAT}: ${lost}\nChoose another manager.`);
   return { stateDir, node };
@@ -115,7 +122,8 @@ export async function forceNewRemoteCluster(
   name: string | undefined,
   flags: GlobalFlags,
 ): Promise<void> {
-  const api = await connectApi(flags, WHAT);
+  // A slow request would also go to the next endpoint, and force a second cluster there.
+  const api = new ApiClient((await connectApi(flags, WHAT)).endpoints.slice(0, 1));
   const status = await callRoute(api, "GET /skein/v1/status", WHAT);
   if (isNonManagerStatus(status)) {
     throw new CommandError(
@@ -127,11 +135,7 @@ export async function forceNewRemoteCluster(
   if (name !== undefined && name !== manager && name !== id) {
     throw new CommandError(`Cannot ${WHAT}: this node is ${manager}\nRun the command on ${name}.`);
   }
-  await callApi(
-    api,
-    { method: "POST", path: "/swarm/init", body: { ForceNewCluster: true } },
-    WHAT,
-  );
+  await callApi(api, FORCE, WHAT);
   // This read blocks until the manager has become the leader.
   await callApi(api, { method: "GET", path: `/nodes/${id}` }, "confirm the new cluster");
   const others = status.nodes.filter((node) => node.role === "manager" && node.id !== id);

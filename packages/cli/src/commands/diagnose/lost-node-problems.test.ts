@@ -8,11 +8,11 @@ const NODES = ["m1", "m2", "m3", "w1"].map((name) => ({
   role: name === "w1" ? ("worker" as const) : ("manager" as const),
 }));
 
-function buildStatus(hasLeader: boolean, nodes = NODES) {
+function buildStatus(hasLeader: boolean, nodes = NODES, survivor = "m2") {
   const members = ["m1", "m2", "m3"].map((nodeId) => ({ nodeId }));
   const quorum = { voters: 3, contact: hasLeader ? 2 : 1 };
   const status = { stale: !hasLeader, leader: hasLeader ? {} : null, quorum, members, nodes };
-  return { ...status, answeredBy: { name: "m2" } } as unknown as ManagerStatusResponse;
+  return { ...status, problems: [{ survivor }] } as unknown as ManagerStatusResponse;
 }
 
 function suggest(lost: readonly string[], facts: Partial<LostNodeFacts> = {}): string {
@@ -40,6 +40,14 @@ describe("the remedy for a lost local node", () => {
       .to.include("once there is a leader")
       .and.not.include("force-");
     expect(suggest(["m1", "m3"], { status })).to.include("run: skein force-new-cluster m2 && ");
+  });
+
+  it("goes on from the manager with the newest log, also on another machine", () => {
+    const managers = ["m2", "m4"];
+    const advise = (survivor: string): string =>
+      suggest(["m1", "m3"], { managers, status: buildStatus(false, NODES, survivor) });
+    expect(advise("m4")).to.include("run: skein force-new-cluster m4 && ");
+    expect(advise("server")).to.include("force a new cluster on server, and then run: skein node");
   });
 
   it("leads to a joined manager or a backup if this machine has no manager left", () => {

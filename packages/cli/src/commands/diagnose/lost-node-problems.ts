@@ -60,14 +60,16 @@ export function suggestReplacement(facts: LostNodeFacts): string {
   const replace = `skein up --detach ${size.join(" ")}${which}`;
   const restore = "Put its files back if you have them. Otherwise,";
 
-  // The status is the newest of the local managers'.
-  const survivor = managers.find((name) => name === status?.answeredBy.name) ?? managers[0];
-  if (survivor === undefined) return `${restore} ${suggestWithoutManager(facts, remove)}`;
+  if (managers.length === 0) return `${restore} ${suggestWithoutManager(facts, remove)}`;
   if (listed.length === 0) return `It was removed. To forget it, run: skein up --detach${which}`;
 
   const commands = `${remove}${which} && ${replace}`;
   if (hasLeader) return `${restore} to replace it with a new node, run: ${commands}`;
   if (!isMajorityLost(lost, status)) return `${restore} once there is a leader, run: ${commands}`;
+
+  const survivor = status?.problems.find((found) => found.survivor)?.survivor ?? managers[0] ?? "";
+  if (!managers.includes(survivor))
+    return `${restore} force a new cluster on ${survivor}, and then run: ${commands}`;
   const force = `skein force-new-cluster ${survivor}${which}`;
   return `${restore} the majority is lost. To go on from ${survivor}, run: ${force} && ${commands}`;
 }

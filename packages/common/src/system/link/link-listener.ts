@@ -28,6 +28,7 @@ import {
   LINK_REJECTION_BYTES_MAX,
 } from "../../limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { SPLIT_REFUSAL } from "../../trust/refusal-cause.ts";
 import { readBody } from "../http/http-server.ts";
 import { HandshakeLimiter } from "../tls/handshake-limiter.ts";
 import {
@@ -37,7 +38,12 @@ import {
   readPeerCertificate,
 } from "../tls/identity.ts";
 import { LINK_ADDRESS_HEADER, LINK_PROTOCOL_HEADER, LINK_REJECTION_HEADER } from "./link-dial.ts";
-import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
+import {
+  decidePeerAccess,
+  formatUnknownManager,
+  isSplitBrainPath,
+  type PeerCheck,
+} from "./peer-check.ts";
 import { truncateUtf8, WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
 /** Longest request on `/ca`: a key, a proof, a token and a few addresses. */
@@ -147,6 +153,8 @@ const NOT_UPGRADE: Rejection = {
   cause: "not-upgrade",
   reason: "This port accepts only WebSocket connections from cluster nodes.",
 };
+
+const SPLIT: Rejection = { status: 403, cause: "accept", reason: SPLIT_REFUSAL };
 
 const CUT: Rejection = { status: 408, cause: "cut", reason: "no response" };
 
@@ -279,7 +287,8 @@ export class LinkListener {
       this.#open({ ...opening.value, request, head });
       return;
     }
-    const rejection = opening.error;
+    const isWithheld = opening.error.cause === "removed" && this.#options.check?.isSplit();
+    const rejection = isWithheld ? SPLIT : opening.error;
     this.#options.rejected(rejection.cause, {
       remote: formatRemote(request.socket),
       reason: rejection.reason,
@@ -355,7 +364,8 @@ export class LinkListener {
       return fail(this.#explainUntrusted(socket, "CERT_HAS_EXPIRED"));
     const { peer } = certificate;
     const own = this.#identity.clusterId;
-    if (this.#options.isRemoved(peer.nodeId)) return fail(removed(peer));
+    if (this.#options.isRemoved(peer.nodeId) && !isSplitBrainPath(request.url))
+      return fail(removed(peer));
     if (peer.clusterId !== own) {
       const reason = `This node belongs to cluster ${own}, not ${peer.clusterId}.`;
       return fail({ status: 403, cause: "cluster", reason });

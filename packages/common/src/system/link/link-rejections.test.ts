@@ -8,7 +8,7 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { expect } from "chai";
 import { clusterId, nodeId } from "../../ids.ts";
 import { type Log, silentLog } from "../../io/log.ts";
-import type { Link, LinkCloseInfo, LinkReceiver } from "../../io/network.ts";
+import type { Link, LinkCloseInfo, LinkPath, LinkReceiver } from "../../io/network.ts";
 import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS } from "../../limits.ts";
 import { wallTime } from "../../time.ts";
 import { systemClock } from "../system-clock.ts";
@@ -95,12 +95,16 @@ describe("the listener refuses", () => {
       void logged.push(`${level}: ${message}: ${fields?.["cause"]}`),
   };
   const rejections = (cause: string) => counted("skein_link_refusals_total", `cause="${cause}"`);
-  const dial = async (identity: NodeIdentity, removed: string[] = []): Promise<Recorder> => {
+  const dial = async (
+    identity: NodeIdentity,
+    removed: string[] = [],
+    path: LinkPath = "/raft",
+  ): Promise<Recorder> => {
     const network = createTlsNetwork({ identity, clock, log: silentLog, metrics });
     networks.push(network);
     network.setDenyList({ removed: new Set(removed), demoted: new Set() });
     const client = new Recorder();
-    network.dial({ address: `127.0.0.1:${port}`, path: "/raft" }, client);
+    network.dial({ address: `127.0.0.1:${port}`, path }, client);
     await until("an answer", () => client.link !== undefined || client.ends.length > 0);
     return client;
   };
@@ -138,9 +142,13 @@ describe("the listener refuses", () => {
     });
     logged.length = 0;
     let ready = false;
-    const listener = server.listen("127.0.0.1:0", { "/raft": () => received }, () => {
-      ready = true;
-    });
+    const listener = server.listen(
+      "127.0.0.1:0",
+      { "/raft": () => received, "/split-brain": () => received },
+      () => {
+        ready = true;
+      },
+    );
     await until("listening", () => ready);
     port = listener.port();
   });
@@ -224,6 +232,17 @@ describe("the listener refuses", () => {
     server.setDenyList({ removed: new Set(["gone"]), demoted: new Set() });
     const { ends } = await dial(await issue("gone"), ["server"]);
     expect(ends.map(({ kind, cause }) => [kind, cause])).to.deep.equal([["forbidden", undefined]]);
+  });
+
+  it("a worker or another cluster on /split-brain, but not a removed manager", async () => {
+    server.setDenyList({ removed: new Set(["gone"]), demoted: new Set() });
+    const others = [{ role: "worker" }, { clusterId: clusterId("restored") }] as const;
+    for (const other of others) {
+      await dial(await issue("other", other), [], "/split-brain");
+      expect(received.link).to.equal(undefined);
+    }
+    expect((await dial(await issue("gone"), ["server"], "/split-brain")).ends).to.deep.equal([]);
+    expect(received.link?.peer.nodeId).to.equal("gone");
   });
 
   it("a client without TLS, or with an old TLS version", async () => {

@@ -10,6 +10,13 @@ export interface PeerCheck {
   manager(certificate: PeerCertificate, url: string): PeerDecision;
   /** Checks a peer whose certificate has the right signature, but not the right dates. */
   expired(certificate: PeerCertificate): Exclude<PeerDecision, "accepted">;
+  /** True while two sides lead. No node is told of its removal then. */
+  isSplit(): boolean;
+}
+
+/** The only path that is open to a removed node, if it has a manager's certificate. */
+export function isSplitBrainPath(url = ""): boolean {
+  return url.split("?")[0] === "/split-brain";
 }
 
 /** A process that has no check refuses every self-issued certificate. */
@@ -18,7 +25,9 @@ export function decidePeerAccess(
   certificate: PeerCertificate,
   url: string,
 ): PeerDecision {
-  if (certificate.peer.role !== "manager") return "accepted";
+  const isManager = certificate.peer.role === "manager";
+  if (isSplitBrainPath(url)) return isManager && !certificate.isSelfIssued ? "accepted" : "refused";
+  if (!isManager) return "accepted";
   if (check !== undefined) return check.manager(certificate, url);
   return certificate.isSelfIssued === true ? "refused" : "accepted";
 }

@@ -38,7 +38,7 @@ import type {
 } from "./link-listener.ts";
 import { buildTlsServerOptions, LinkListener } from "./link-listener.ts";
 import { MappedListener } from "./mapped-listener.ts";
-import type { PeerCheck } from "./peer-check.ts";
+import { isSplitBrainPath, type PeerCheck } from "./peer-check.ts";
 import { PeerExpiry } from "./peer-expiry.ts";
 import { checkRenewal, type NodeDirectory } from "./renewal-check.ts";
 import { type LinkTrafficStats, type PartitionMode, WsLink } from "./ws-link.ts";
@@ -263,7 +263,7 @@ class WsNetwork implements TlsNetwork {
       opened: (socket, ws, certificate) => {
         const { peer } = certificate;
         this.#dials.delete(dial);
-        if (this.#removed.has(peer.nodeId)) {
+        if (this.#removed.has(peer.nodeId) && !isSplitBrainPath(target.path)) {
           ws.terminate();
           receiver.closed({ kind: "forbidden", reason: removedReason(peer.nodeId) });
           return;

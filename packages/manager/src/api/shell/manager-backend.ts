@@ -90,6 +90,8 @@ export function replicationStatus(config: NodeConfig, manager: Manager): Replica
     ready,
     reachable,
     members,
+    logs: manager.listLogs(),
+    rivals: manager.rivals,
     quorum: { voters: voters.length, contact },
     commit: raft.commit,
     applied,

@@ -3,7 +3,10 @@
  * that responds: the reader may be on any machine.
  */
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { parseHost } from "@skein/common/host-port";
+import { nodeId } from "@skein/common/ids";
 import { isLocalNode, type Node } from "@skein/common/model/node";
+import { listNewestLogs, type ManagerLog } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 
@@ -36,12 +39,21 @@ export function suggestStart(view: ClusterView, nodes: readonly Node[], addresse
   return isDown ? { remedy } : { remedy, nodesToStart: names };
 }
 
-/** Ends a sentence with the command that makes one of these managers the only one. */
-export function suggestForce(view: ClusterView, survivors: readonly Node[]): string {
-  const [node] = survivors.toSorted((a, b) => (nodeName(a) < nodeName(b) ? -1 : 1));
-  if (node === undefined) return ": skein force-new-cluster on a survivor";
+/** Chooses the manager with the newest log, and the first by name among equals. */
+export function suggestForce(view: ClusterView, logs?: readonly ManagerLog[]) {
+  const [first] = listNewestLogs(logs)
+    .map(({ nodeId: id, address }) => {
+      // This manager may have missed that the node joined.
+      const node = view.nodes.get(nodeId(id));
+      return { node, name: node ? nodeName(node) : id, address };
+    })
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (first === undefined) return { step: "run skein force-new-cluster on a survivor" };
 
-  const command = `skein force-new-cluster ${nodeName(node)}`;
-  if (view.nodes.list().every(isLocalNode)) return `, run: ${command}`;
-  return `, on ${isLocalNode(node) ? "the machine of skein up" : nodeName(node)}, run: ${command}`;
+  const { node, name: survivor, address } = first;
+  const run = `run: skein force-new-cluster ${survivor}`;
+  if (node === undefined) return { survivor, step: `on ${parseHost(address)}, ${run}` };
+  if (view.nodes.list().every(isLocalNode)) return { survivor, step: run };
+  const machine = isLocalNode(node) ? "the machine of skein up" : survivor;
+  return { survivor, step: `on ${machine}, ${run}` };
 }

@@ -10,14 +10,14 @@ import {
   RECORDS_CHECK,
   STALL_CHECK,
 } from "@skein/common/model/machine-fault";
-import type { Node } from "@skein/common/model/node";
+import { isLocalNode, type Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
 import { KEEPS_EXITING } from "../../leader/link-faults.ts";
-import type { RaftMemberInfo } from "../../replication/status.ts";
+import type { ManagerLog, RaftMemberInfo } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { findOutages, type Outage } from "../../store/outage.ts";
 import { listNodesBlockingRotation } from "../../store/root-rotation.ts";
@@ -46,6 +46,8 @@ export interface RaftSummary {
   readonly leader?: { readonly nodeId: string; readonly address: string };
   readonly reachable: ReadonlyMap<string, boolean>;
   readonly members?: readonly RaftMemberInfo[];
+  readonly logs?: readonly ManagerLog[];
+  readonly rivals?: readonly string[];
   readonly quorum: { readonly voters: number; readonly contact: number };
   readonly commit: number;
   readonly applied: number;
@@ -78,6 +80,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
   }
   const services = view.services.list().filter((service) => service.removed !== true);
   return [
+    ...splitBrainProblems(nodes, input.raft),
     ...quorumProblems(nodes, input),
     ...findMachineMajorityProblems(view, input.raft.members),
     ...findRehearsalProblems(view),
@@ -125,6 +128,20 @@ function aboutNode(kind: ProblemKind, node: Node) {
   return { ...classifyProblem(kind, nodeName(node)), object: `node ${nodeName(node)}` };
 }
 
+function splitBrainProblems(nodes: readonly Node[], raft: RaftSummary): readonly ClusterProblem[] {
+  if (!raft.rivals?.length) return [];
+  const problem =
+    `two sides lead after a forced new cluster: this one, and that of ${raft.rivals.join(", ")}. ` +
+    "Each accepts changes that the other never gets";
+  const local = nodes.some(isLocalNode) ? " (for a node of skein up: skein kill NODE)" : "";
+  const remedy =
+    "compare the services, secrets and volumes of both sides, and choose one. " +
+    "On the side that you give up, run skein backup FILE, and then on each of its machines: " +
+    `skein swarm leave --force${local}. On the side that you keep, remove those nodes if they ` +
+    "are listed, with skein node rm --force NODE, and add them again";
+  return [{ ...aboutCluster("split-brain"), problem, remedy }];
+}
+
 function quorumProblems(
   nodes: readonly Node[],
   input: ClusterProblemInput,
@@ -146,10 +163,10 @@ function quorumProblems(
     }
     const needed = `${majority} of ${voters} managers`;
     const problem = `no leader: changes are rejected until ${needed} are reachable`;
-    const survivors = nodes.filter((node) => findMember(node, raft)?.answers);
-    const force = `if a majority is permanently lost${suggestForce(input.view, survivors)}`;
-    const remedy = missing === "" ? start : `${start}; ${force}`;
-    return [{ ...aboutCluster("no-majority"), problem: `${problem}${missing}`, ...advice, remedy }];
+    const found = { ...aboutCluster("no-majority"), problem: `${problem}${missing}`, ...advice };
+    if (missing === "") return [{ ...found, remedy: start }];
+    const { step, ...force } = suggestForce(input.view, raft.logs);
+    return [{ ...found, ...force, remedy: `${start}; if a majority is permanently lost, ${step}` }];
   }
   if (names === "" || contact >= voters) return [];
   const state = `${contact} of ${voters} managers reachable (unreachable: ${names})`;

@@ -19,7 +19,13 @@ import { syncDirectory } from "@skein/common/system/fs/replace-file";
 import { forceNewCluster } from "@skein/raft/force-new-cluster";
 import { type OpenedRaftStorage, openRaftStorage } from "@skein/raft/wal/open-storage";
 import type { StorageError } from "@skein/raft/wal/storage-error";
-import { loadRaftMember, type RaftMemberFile, replaceRaftMember } from "./member-file.ts";
+import { listDroppedMembers } from "../suspects.ts";
+import {
+  addDroppedMembers,
+  loadRaftMember,
+  type RaftMemberFile,
+  replaceRaftMember,
+} from "./member-file.ts";
 import { loadRestoredSnapshot, removeRestoreFile } from "./restored-state.ts";
 
 /** Ends the process with a one-line message for the user. */
@@ -41,7 +47,7 @@ export interface OpenedMemberLog {
   readonly opened: OpenedRaftStorage;
 }
 
-/** The name of a command-line flag, and of an equivalent marker file in the node's directory. */
+/** The name of a marker file in the node's directory. */
 export const FORCE_NEW_CLUSTER = "force-new-cluster";
 
 /** A corrupt log is moved aside if other managers have its contents (see member-file.ts). */
@@ -103,17 +109,14 @@ async function applyRestore(
   return again.value;
 }
 
-/**
- * If the user forced a new cluster, makes this member the only member and clears the marker. The
- * marker is a file `force-new-cluster` in the state directory. A flag of that name does the same.
- */
+/** If the user forced a new cluster, makes this member the only member and clears the marker. */
 async function forceIfRequested(
   { stateDir, log }: MemberLogOptions,
   { raftId }: RaftMemberFile,
   opened: OpenedRaftStorage,
 ): Promise<OpenedRaftStorage> {
   const marker = join(stateDir, FORCE_NEW_CLUSTER);
-  if (!process.argv.includes(`--${FORCE_NEW_CLUSTER}`) && !existsSync(marker)) return opened;
+  if (!existsSync(marker)) return opened;
   const { storage, recovered } = opened;
   if (recovered.snapshot.index === 0 && recovered.entries.length === 0) {
     rmSync(marker, { force: true });
@@ -121,6 +124,7 @@ async function forceIfRequested(
   }
   const forced = forceNewCluster(recovered, raftId);
   const { hardState, entries, removed, keptTo } = forced;
+  addDroppedMembers(stateDir, listDroppedMembers(forced));
   const error = await new Promise<string | undefined>((resolve) => {
     storage.persist([{ kind: "persist", hardState, entries }], resolve);
   });

@@ -10,6 +10,7 @@ import { ok } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
 import { empty, errorReply, json, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { ALREADY_IN_SWARM_REPLY } from "@skein/common/system/http/system-routes";
+import { pollUntil } from "@skein/common/system/poll";
 import { caRequestSchema } from "@skein/common/wire/ca-messages";
 import { diffNewerSettings } from "../../../store/apply/cluster.ts";
 import { nodeNameWithState } from "../../../store/node-name.ts";
@@ -19,6 +20,7 @@ import type { CaServer } from "../../../trust/ca-server.ts";
 import { formatJoinTokens } from "../../../trust/keyring.ts";
 import { buildSwarmTlsInfo } from "../../../trust/root-certificates.ts";
 import { clusterToEngine } from "../../engine/swarm.ts";
+import { refuseForce } from "../../force-refusal.ts";
 import { getSwarmSettings, validateSwarmVersion } from "../../update-swarm.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
@@ -175,7 +177,7 @@ const swarmInit: ApiHandler = async (backend, request) => {
   const body = jsonBody(request);
   const isForced = body.ok && Reflect.get(Object(body.value), "ForceNewCluster") === true;
   if (!isForced) return ALREADY_IN_SWARM_REPLY;
-  const { members, quorum } = backend.status();
+  const { members } = backend.status();
   const what = "Cannot force a new cluster";
   const wantsLock = Reflect.get(Object(body.value), "AutoLockManagers") === true;
   if (wantsLock && backend.view.cluster?.trust?.unlockKey === undefined) {
@@ -186,6 +188,10 @@ const swarmInit: ApiHandler = async (backend, request) => {
   if (members.length === 0) return errorReply(400, "bad-request", EMPTY_LOG_MESSAGE);
   // This manager is already the only member, so there is nothing to do.
   if (members.length === 1 && backend.isLeader()) return json(backend.config.nodeId);
+  await pollUntil(() => knowsOtherLogs(backend), { timeoutMs: LOGS_WAIT_MS, intervalMs: 50 });
+  const refusal = refuseForce(backend.view, backend.status(), backend.config.nodeId);
+  if (refusal !== undefined) return errorReply(400, refusal.code, `${what}: ${refusal.message}`);
+  // The command of a local cluster relies on the checks above, and restarts the manager itself.
   if (backend.config.local) {
     const remedy = `skein force-new-cluster ${backend.config.name}`;
     return errorReply(
@@ -194,17 +200,19 @@ const swarmInit: ApiHandler = async (backend, request) => {
       `${what}: this node belongs to a local cluster\nRun: ${remedy}`,
     );
   }
-  const { voters } = quorum;
-  // A manager with a full disk counts here: it is not gone for good.
-  const contact = members.filter(({ voter, answers }) => voter && answers).length;
-  if (contact >= quorumSize(voters)) {
-    const reason = `${contact} of ${voters} managers are reachable, a majority`;
-    const remedy = "Remove the lost managers with skein node demote.";
-    return errorReply(400, "has-majority", `${what}: ${reason}\n${remedy}`);
-  }
   if ((await backend.forceNewCluster?.()) === true) return json(backend.config.nodeId);
   return errorReply(503, "manager-alone", `${what}: ${NOT_STARTED_HERE}`);
 };
+
+/** A manager that has just started links to the others, and learns of their logs, in this time. */
+const LOGS_WAIT_MS = 3000;
+
+function knowsOtherLogs(backend: ApiBackend): boolean {
+  const { logs = [], members } = backend.status();
+  // A link that has been down for less than that time may be about to open.
+  const isSettled = members.every(({ silentMs = LOGS_WAIT_MS }) => silentMs >= LOGS_WAIT_MS);
+  return isSettled && logs.every(({ end }) => end !== undefined);
+}
 
 const NOT_STARTED_HERE =
   "this manager was not started by this node's worker\nRestart skein-worker first.";
