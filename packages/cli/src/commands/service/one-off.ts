@@ -30,8 +30,6 @@ interface OneOffFlags extends GlobalFlags {
 const POLL_MS = 200;
 /** The command fails if no node takes the task within this time. */
 const PLACEMENT_TIMEOUT_MS = 60_000;
-/** A shorter wait for a node needs no explanation. */
-const PLACEMENT_NOTICE_MS = 3000;
 /** Polls that may fail in a row, as during an election, before the command gives up. */
 const FAILED_POLLS_MAX = 10;
 const ENDED_STATES = ["complete", "failed", "rejected", "shutdown", "orphaned", "remove"];
@@ -123,12 +121,7 @@ interface Job {
 async function followJob(job: Job): Promise<number> {
   const deadline = performance.now() + PLACEMENT_TIMEOUT_MS;
   let shown: string | undefined;
-  let explainsAt = performance.now() + PLACEMENT_NOTICE_MS;
   const started = await waitForTask(job, ({ NodeID, Status }) => {
-    if (NodeID === undefined && Status.Err !== undefined && performance.now() > explainsAt) {
-      printNotice(`Waiting: ${Status.Err}`);
-      explainsAt = Number.POSITIVE_INFINITY;
-    }
     if (NodeID === undefined && performance.now() > deadline) {
       throw new CommandError(`Cannot ${job.what}: ${Status.Err ?? "no node took the task"}`);
     }
