@@ -544,7 +544,7 @@ function buildNamedSet(context: SetContext, source: RestoreSource): Checked<Volu
 }
 
 /**
- * `copyId` names a retired copy, a standby that is unused or misplaced, or a set that has no copy left.
+ * `copyId` names a retired copy, an unused or misplaced standby, or a set that has no copy left.
  */
 export function planDiscard(
   { view, wall }: SetContext,
