@@ -163,7 +163,8 @@ export function listNodesByLoad(view: ClusterView): readonly Node[] {
 
 export function findAdmittedNode(view: ClusterView, set: VolumeSet): Node | undefined {
   return listNodesByLoad(view).find(
-    (node) => runsVolumeJobs(node) && admitsSetServices(view, set, node),
+    (node) =>
+      runsVolumeJobs(node) && (node.id === set.owner?.nodeId || admitsSetServices(view, set, node)),
   );
 }
 
