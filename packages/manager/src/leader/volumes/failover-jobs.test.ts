@@ -102,6 +102,13 @@ describe("a job that may fail over (V7)", () => {
     expect(runOnce(cluster, "restore").status.error).to.contain("waiting for volume data on w1");
   });
 
+  it("does so also while it is scaled to 0", () => {
+    const cluster = begin();
+    cluster.change("dump", { mode: { ...JOB.mode, completions: 0 } });
+    cluster.down("w1");
+    expect(runOnce(cluster, "restore").status.error).to.contain("waiting for volume data on w1");
+  });
+
   it("needs no command after its node was removed", () => {
     const cluster = begin();
     const { id } = cluster.set();
