@@ -34,7 +34,7 @@ import { findLimitProblems } from "./limit-problems.ts";
 import { findMachineMajorityProblems } from "./machine-majority.ts";
 import { type Advice, suggestForce, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
-import { findRehearsalProblems } from "./rehearsal-problems.ts";
+import { findRehearsalProblems, listHeldServices } from "./rehearsal-problems.ts";
 import { findRequestProblems } from "./request-problems.ts";
 import { findServiceProblems } from "./service-problems.ts";
 import { describeUnreachableTasks } from "./unreachable-tasks.ts";
@@ -79,6 +79,7 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ];
   }
   const services = view.services.list().filter((service) => service.removed !== true);
+  const held = new Set(listHeldServices(view));
   return [
     ...splitBrainProblems(nodes, input.raft),
     ...quorumProblems(nodes, input),
@@ -89,7 +90,9 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
     ...nodes.flatMap((node) => nodeProblems(node, input)),
     ...nodes.flatMap((node) => findDrainProblems(view, node, now)),
     ...findBackupProblems(view),
-    ...services.flatMap((service) => findServiceProblems(view, service, now, wall)),
+    ...services
+      .flatMap((service) => findServiceProblems(view, service, now, wall))
+      .filter(({ kind, subject = "" }) => kind !== "task-pending" || !held.has(subject)),
     ...services.flatMap((service) => findPastFailures(view, service, now)),
     ...findRequestProblems(view, services),
     ...services.flatMap((service) => findDomainProblems(view, service)),

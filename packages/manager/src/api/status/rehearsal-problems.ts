@@ -11,11 +11,17 @@ import {
 } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 
+/** The rehearsal's problem names these, so their waiting tasks are no problems of their own. */
+export function listHeldServices(view: ClusterView): readonly string[] {
+  if (!isRehearsal(view)) return [];
+  const held = view.pendingTasks().filter((task) => explainRehearsalHold(view, task));
+  return [...new Set(held.map(({ serviceName }) => serviceName))].toSorted();
+}
+
 export function findRehearsalProblems(view: ClusterView): readonly ClusterProblem[] {
   if (!isRehearsal(view)) return [];
 
-  const held = view.pendingTasks().filter((task) => explainRehearsalHold(view, task));
-  const names = [...new Set(held.map(({ serviceName }) => serviceName))].toSorted();
+  const names = listHeldServices(view);
   const list = names.length === 0 ? "" : `. Held: ${names.join(", ")}`;
   const allow = isConfined(view) ? `to let its services out: ${ALLOW_OUTBOUND_COMMAND}; ` : "";
   return [

@@ -31,7 +31,6 @@ import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts
 import { findFailureReason, getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
 import { getDisplayError } from "../../store/display-text.ts";
-import { explainRehearsalHold } from "../../store/rehearsal.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
@@ -59,8 +58,6 @@ export function findServiceProblems(
     const volume = findVolumeProblem(view, task, wall);
     // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
     if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };
-    // The rehearsal's own problem lists the services that it holds.
-    if (task.nodeId === undefined && explainRehearsalHold(view, task)) return [];
     return loop ?? findTaskIssue(task, service) ?? [];
   });
   const issues = [

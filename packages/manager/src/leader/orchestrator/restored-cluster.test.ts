@@ -6,6 +6,7 @@ import type { VolumeSet } from "@skein/common/model/volume-set";
 import type { RestorePlan } from "@skein/common/wire/backup";
 import { expect } from "chai";
 import { CertificateOrders } from "../../acme/orders.ts";
+import { findClusterProblems } from "../../api/status/problems.ts";
 import { findRehearsalProblems } from "../../api/status/rehearsal-problems.ts";
 import { findServiceProblems } from "../../api/status/service-problems.ts";
 import { listBackupVolumes } from "../../backups/backup-volumes.ts";
@@ -19,6 +20,11 @@ import { listMachineNeeds } from "../scheduler/machine-needs.ts";
 import { SmallCluster, taskSpec } from "./small-cluster.testing.ts";
 
 const HOUR = 3_600_000;
+const LEADING = {
+  ...{ role: "leader", term: 1, commit: 1, applied: 1, reachable: new Map() },
+  leader: { nodeId: "a2", address: "" },
+  quorum: { voters: 1, contact: 1 },
+};
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const SEALED = { key: "k", box: new Uint8Array([1]) };
 const JOB = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
@@ -298,9 +304,11 @@ describe("a rehearsal", () => {
           const sim = rehearse((old) => old.create("app", { task }));
           expect(sim.task("app", 1).status.error).to.include(reason);
           expect(findRehearsalProblems(sim.view)[0]?.problem).to.match(/Held: app\b/);
-          expect(findServiceProblems(sim.view, sim.service("app"), sim.view.time)).to.deep.equal(
-            [],
-          );
+          // A waiting command prints the service's own problem, but `skein status` leaves it out.
+          const [own] = findServiceProblems(sim.view, sim.service("app"), sim.view.time);
+          expect(own?.problem).to.include("--allow-outbound");
+          const problems = findClusterProblems({ view: sim.view, raft: LEADING });
+          expect(problems.map(({ subject }) => subject)).not.to.include("app");
           lift(sim);
           sim.converge();
           expect(hold(sim, "app")).to.equal(undefined);
