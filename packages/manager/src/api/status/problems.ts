@@ -136,7 +136,9 @@ function splitBrainProblems(nodes: readonly Node[], raft: RaftSummary): readonly
   const problem =
     `two sides lead after a forced new cluster: this one, and that of ${raft.rivals.join(", ")}. ` +
     "Each accepts changes that the other never gets";
-  const local = nodes.some(isLocalNode) ? " (for a node of skein up: skein kill NODE)" : "";
+  const local = nodes.some(isLocalNode)
+    ? " (for a node of skein up: skein kill NODE, and move its directory away)"
+    : "";
   const remedy =
     "compare the services, secrets and volumes of both sides, and choose one. " +
     "On the side that you give up, run skein backup FILE, and then on each of its machines: " +
