@@ -37,7 +37,9 @@ function item(seed: number): void {
 
 function parseKind(name: string): SimulationKind {
   if (isSimulationKind(name)) return name;
-  throw new Error(`--kind ${name}: there are raft, cluster, volumes, sets and deployments`);
+  throw new Error(
+    `--kind ${name}: there are raft, cluster, volumes, sets, recovery and deployments`,
+  );
 }
 
 function randomSeed(): number {

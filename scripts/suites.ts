@@ -355,6 +355,7 @@ const LONG: readonly Definition[] = [
       SKEIN_RECORDED_SEEDS: "12",
       SKEIN_VOLUME_SEEDS: "60",
       SKEIN_SET_SEEDS: "30",
+      SKEIN_RECOVERY_SEEDS: "60",
     },
   },
   {

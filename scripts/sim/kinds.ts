@@ -2,6 +2,7 @@
 import { runDeploymentSeed } from "../../test/sim/deployments/run-deployment-seed.ts";
 import { runRaftSeed } from "../../test/sim/raft/run-raft-seed.ts";
 import type { SeedReport } from "../../test/sim/report.ts";
+import { runRecoverySeed } from "../../test/sim/sets/run-recovery-seed.ts";
 import { runSetSeed } from "../../test/sim/sets/run-set-seed.ts";
 import { runVolumeSeed } from "../../test/sim/volumes/run-volume-seed.ts";
 import { runSeed } from "../../test/sim/world/run-seed.ts";
@@ -12,6 +13,7 @@ const KINDS = {
   cluster: runSeed,
   volumes: runVolumeSeed,
   sets: runSetSeed,
+  recovery: runRecoverySeed,
   deployments: runDeploymentSeed,
 };
 export type SimulationKind = keyof typeof KINDS;

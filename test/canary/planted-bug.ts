@@ -26,6 +26,8 @@ export type Hunt =
   | { readonly kind: "volume simulator"; readonly seeds: number }
   /** The whole cluster with moves, promotions and restores, with seeds 1 to `seeds`. */
   | { readonly kind: "set simulator"; readonly seeds: number }
+  /** A small cluster that meets one disaster after the other, with seeds 1 to `seeds`. */
+  | { readonly kind: "recovery simulator"; readonly seeds: number }
   /** The whole cluster with commands and faults during deployments, with seeds 1 to `seeds`. */
   | { readonly kind: "deployment simulator"; readonly seeds: number }
   /** The Raft state machine alone, under random message faults, crashes and pauses (a "storm"). */

@@ -33,6 +33,7 @@ describe("planted bugs", function () {
     { kind: "raft simulator", seeds: 8 },
     { kind: "volume simulator", seeds: 4 },
     { kind: "set simulator", seeds: 2 },
+    { kind: "recovery simulator", seeds: 3 },
     { kind: "deployment simulator", seeds: 2 },
     { kind: "storm", seeds: 50 },
     { kind: "tests", files: ["packages/raft/src/wal/batch.test.ts"] },

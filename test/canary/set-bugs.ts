@@ -3,6 +3,7 @@ import type { PlantedBug } from "./planted-bug.ts";
 
 const SETS = "packages/manager/src/leader/volumes/sets";
 const hunt = { kind: "set simulator", seeds: 30 } as const;
+const recovery = { kind: "recovery simulator", seeds: 12 } as const;
 
 export const SET_BUGS: readonly PlantedBug[] = [
   {
@@ -201,5 +202,77 @@ export const SET_BUGS: readonly PlantedBug[] = [
     ],
     why: "nobody learns that the history is gone",
     hunt,
+  },
+  {
+    name: "an automatic standby ignores constraints",
+    edits: [
+      {
+        file: `${SETS}/standby-rank.ts`,
+        from: "if (!candidate.isAdmitted && ",
+        to: "if (false && ",
+      },
+    ],
+    why: "a backup copies a database in clear to a worker that must not see it",
+    hunt: recovery,
+  },
+  {
+    name: "a backup waits for a standby that is down",
+    edits: [
+      {
+        file: `${SETS}/standbys.ts`,
+        from: "if (isBackupDue(view, set, wall)) return",
+        to: "if (false) return",
+      },
+    ],
+    why: "one lost server stops the backups of data on the others",
+    hunt: recovery,
+  },
+  {
+    name: "a global task does not wait for a restore",
+    edits: [
+      {
+        file: "packages/manager/src/leader/volumes/restore-waits.ts",
+        from: "if (task.pinnedTo === undefined || task.nodeId !== undefined) return [];",
+        to: "return [];",
+      },
+    ],
+    why: "it starts empty on a server with another name, and that directory is then backed up",
+    hunt: recovery,
+  },
+  {
+    name: "a scheduled run does not wait for a restore",
+    edits: [
+      {
+        file: "packages/manager/src/leader/volumes/restore-waits.ts",
+        from: " ?? findStackRestore(view, task);",
+        to: ";",
+      },
+    ],
+    why: "the run uses up its retries while its database is away",
+    hunt: recovery,
+  },
+  {
+    name: "a restore goes on when its owner returns",
+    edits: [
+      {
+        file: `${SETS}/operations.ts`,
+        from: "if (operation.isOwnerSilent && ",
+        to: 'if (kind === "promote" && operation.isOwnerSilent && ',
+      },
+    ],
+    why: "a backup replaces newer data that was never lost",
+    hunt: recovery,
+  },
+  {
+    name: "the writes that a restore lost are not reported",
+    edits: [
+      {
+        file: `${SETS}/switch.ts`,
+        from: " || operation.isOwnerSilent || operation.isOwnerOff;",
+        to: ";",
+      },
+    ],
+    why: "nobody learns that a retired copy has the newest rows",
+    hunt: recovery,
   },
 ];

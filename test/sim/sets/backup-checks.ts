@@ -3,7 +3,9 @@ import { assert } from "@skein/common/assert";
 import type { OffsiteResponse } from "@skein/common/model/offsite";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeOffsite } from "@skein/manager/backups/offsite-status";
+import type { Copy } from "../volumes/volume-world.ts";
 import type { Damage, Upload } from "./destination.ts";
+import { getLineage } from "./set-disk.ts";
 import type { SetWorld } from "./set-world.ts";
 
 /** A week, less what two clocks may differ by. */
@@ -13,7 +15,7 @@ type Item = OffsiteResponse["volumes"][number];
 
 export class BackupChecks {
   readonly #sim: SetWorld;
-  /** By volume: the latest write that a request has asked for. */
+  /** By lineage: the latest write that a request has asked for. */
   readonly #owed = new Map<string, number>();
   /** The IDs of the sets whose request has no backup yet. */
   readonly #asked = new Set<string>();
@@ -32,11 +34,13 @@ export class BackupChecks {
   }
 
   /** From now on, "ok" means these writes, and that this damage was dealt with. */
-  requested(names: readonly string[], write: number, damage: readonly Damage[]): void {
-    for (const name of names) this.#owed.set(name, Math.max(write, this.#owed.get(name) ?? 0));
+  requested(copies: readonly Copy[], write: number, damage: readonly Damage[]): void {
+    const lineages = copies.map(({ name, machine }) => getLineage(name, machine));
+    for (const one of lineages) this.#owed.set(one, Math.max(write, this.#owed.get(one) ?? 0));
     for (const one of damage) one.counts = true;
-    for (const { id, volumes } of this.#sim.sets) {
-      if (volumes.some((name) => names.includes(name))) this.#asked.add(id);
+    for (const { id, volumes, owner } of this.#sim.sets) {
+      const own = volumes.map((name) => getLineage(name, owner?.nodeName));
+      if (own.some((one) => lineages.includes(one))) this.#asked.add(id);
     }
   }
 
@@ -44,8 +48,8 @@ export class BackupChecks {
     const { history, ledger, destination, disks } = this.#sim;
     const request = history.view.cluster?.labels?.["skein.backup.offsite-request"];
     if (request !== this.#request) {
-      const names = disks.flatMap(({ present }) => [...present.keys()]);
-      this.requested(names, ledger.latest, destination.listDamage());
+      const copies = disks.flatMap(({ present }) => [...present.values()]);
+      this.requested(copies, ledger.latest, destination.listDamage());
     }
     this.#request = request;
     for (const item of this.listStatus()) if (item.state === "ok") this.#checkSaved(item);
@@ -91,7 +95,9 @@ export class BackupChecks {
     )?.files;
     assert(set !== undefined && files !== undefined, `${name} is "ok", but cannot be restored`);
     if (set.directories.some((one) => ledger.isReplaced(one))) return;
-    const lost = ledger.findMissing(name, files, this.#owed.get(name) ?? 0);
+    const machine = set.owner?.nodeName ?? "";
+    const owed = this.#owed.get(getLineage(name, machine)) ?? 0;
+    const lost = ledger.findMissing({ name, machine }, files, owed);
     assert(lost === undefined, `${name} is "ok", but lacks write ${lost} from before the request`);
   }
 }

@@ -7,17 +7,29 @@ import type { Action, Done } from "../volumes/operator.ts";
 import { drawRelease, listSources, SLOT_TEMPLATE, withSources } from "../volumes/specs.ts";
 import { serviceSpec } from "../world/operator.ts";
 import { drainOne } from "../world/service-operations.ts";
-import { listDatabases } from "./migrations.ts";
+import { drawConstraints, drawNodeLabels, planNodeLabels, withConstraints } from "./constraints.ts";
+import { listDatabases, listReplicated } from "./migrations.ts";
 import type { Operator } from "./set-actions.ts";
+import { PER_NODE } from "./set-disk.ts";
 
 const SERVICES_MAX = 3;
-const SCHEDULE = { "skein.snapshot.schedule": "*/5 * * * *" };
+const GLOBAL = "agent";
+export const SCHEDULE = { "skein.snapshot.schedule": "*/5 * * * *" };
 
 export const CLUSTER_ACTIONS: Readonly<Record<string, Action<Operator["sim"]>>> = {
   deploys: { weight: 4, run: deploy },
+  "deploys of a global service": { weight: 1, run: deployGlobal },
+  "changes of constraints": updating(2, (operator, spec) => {
+    // Before its first placement, a constraint may get a service its own copy of a shared volume.
+    const placements = [...operator.sim.history.placements.values()];
+    const isPlaced = placements.some(({ task }) => task.serviceName === spec.name);
+    return isPlaced ? withConstraints(spec, drawConstraints(operator.random)) : spec;
+  }),
+  "changes of a node's labels": { weight: 2, run: labelNode },
   releases: updating(2, ({ random }, spec) => drawRelease(random, spec)),
   // Replicas that share a volume's name would each have data of their own.
   scalings: updating(1, ({ random }, spec) => {
+    if (spec.mode.kind === "global") return spec;
     const hasSlots = listSources(spec.task).every((source) => source.includes(SLOT_TEMPLATE));
     const replicas = random.pick(hasSlots && !isSingleton(spec.task) ? [0, 1, 2, 2] : [0, 1, 1]);
     return { ...spec, mode: { kind: "replicated", replicas } };
@@ -76,8 +88,8 @@ function rollBack(operator: Operator, done: Done): void {
 /** A service has new volumes, or one that is or was another service's. */
 function deploy(operator: Operator, done: Done): void {
   const { random, sim } = operator;
-  if (listDatabases(sim).length >= SERVICES_MAX) return done(false);
-  const known = sim.sets.flatMap(({ volumes }) => volumes).filter((name) => /^\w+$/.test(name));
+  if (listReplicated(sim).length >= SERVICES_MAX) return done(false);
+  const known = sim.sets.flatMap(({ volumes }) => volumes).filter((name) => /^data\d+$/.test(name));
   const fresh = operator.newName("data") + (random.once(4) ? `-${SLOT_TEMPLATE}` : "");
   const first = (random.once(4) ? operator.choose(known) : undefined) ?? fresh;
   const bare = serviceSpec(operator.newName("db"), 1, 0);
@@ -88,7 +100,7 @@ function deploy(operator: Operator, done: Done): void {
   const labeled = {
     ...bare,
     labels: drawLabels(operator, 4),
-    task: { ...bare.task, process },
+    task: { ...bare.task, process, constraints: first === fresh ? drawConstraints(random) : [] },
   };
   const sources = random.once(3) ? [first, `log-${first}`] : [first];
   const spec = withVolumePolicy(drawRelease(random, withSources(labeled, sources)));
@@ -96,8 +108,30 @@ function deploy(operator: Operator, done: Done): void {
   operator.send({ kind: "create-service", serviceId: serviceId(random.id()), spec }, done);
 }
 
+/** There is at most one, because it has a set on every node. */
+function deployGlobal(operator: Operator, done: Done): void {
+  const { random, sim } = operator;
+  if (sim.history.view.serviceByName(GLOBAL) !== undefined || random.once(2)) return done(false);
+  const bare = { ...serviceSpec(GLOBAL, 1, 0), mode: { kind: "global" } } as const;
+  const labeled = { ...withSources(bare, [PER_NODE]), labels: drawLabels(operator, 2) };
+  const constrained = withConstraints(labeled, drawConstraints(random));
+  const spec = withVolumePolicy(drawRelease(random, constrained));
+  operator.note(`create ${describeSpec(spec)}`);
+  operator.send({ kind: "create-service", serviceId: serviceId(random.id()), spec }, done);
+}
+
+function labelNode(operator: Operator, done: Done): void {
+  const { sim, random } = operator;
+  const node = sim.history.view.nodes.get(random.pick(sim.servers).config.nodeId);
+  if (node === undefined) return done(false);
+  const labels = drawNodeLabels(random);
+  operator.note(`label ${node.id} ${Object.values(labels)}`);
+  operator.send(planNodeLabels(node, labels), done);
+}
+
+/** The global service stays, or its volumes could move, which the ledger cannot follow. */
 function removeService(operator: Operator, done: Done): void {
-  const service = operator.choose(listDatabases(operator.sim));
+  const service = operator.choose(listReplicated(operator.sim));
   if (service === undefined || operator.random.once(2)) return done(false);
   operator.note(`remove ${service.spec.name}`);
   operator.send({ kind: "remove-service", serviceId: service.id }, done);
@@ -144,7 +178,8 @@ function removeNode(operator: Operator, done: Done): void {
   clock.after(random.between(200, 1500), attempt);
 }
 
-function describeSpec({ name, mode, task, labels }: ServiceSpec): string {
+export function describeSpec({ name, mode, task, labels }: ServiceSpec): string {
   const flags = Object.keys({ ...labels, ...task.process.labels });
-  return [name, Object.values(mode), listSources(task), task.process.env, flags].flat().join(" ");
+  const parts = [Object.values(mode), listSources(task), task.constraints, task.process.env, flags];
+  return [name, ...parts.flat()].join(" ");
 }

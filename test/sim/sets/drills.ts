@@ -5,6 +5,7 @@ import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
 import { isSetLabeled } from "@skein/manager/leader/volumes/sets/coverage";
 import { planPromote } from "@skein/manager/leader/volumes/sets/requests";
+import type { SimNode } from "../world/sim-node.ts";
 import { drawRequest, HOURLY, MONTHLY, passTime, planLabels } from "./backup-actions.ts";
 import { findUnsaved } from "./final-checks.ts";
 import { readRetiredCopy } from "./set-disk.ts";
@@ -20,10 +21,11 @@ export function runDrills(sim: SetWorld, seed: number): void {
   fillStandby(sim);
   slowCaptures(sim);
   if (seed % 2 === 0) putDiskBack(sim);
+  else backUpWithout(sim, sim.random.pick(sim.servers));
   bringBack(sim);
 }
 
-function waitFor(sim: SetWorld, what: string, findFault: () => string | undefined): void {
+export function waitFor(sim: SetWorld, what: string, findFault: () => string | undefined): void {
   const { world } = sim;
   const end = world.clock.now() + DRILL_MS;
   world.note(`drill: ${what}`);
@@ -100,6 +102,24 @@ function slowCaptures(sim: SetWorld): void {
   });
   sim.slowSet = undefined;
   sim.count("backups between slow captures");
+}
+
+/** The server is lost, and is switched on again only once all other volumes are saved. */
+export function backUpWithout(sim: SetWorld, node: SimNode): void {
+  const { world, history, random } = sim;
+  const others = listSaved(sim).filter(({ owner }) => owner?.nodeName !== node.name);
+  const readState = () => history.view.nodes.get(node.config.nodeId)?.status.state;
+  node.switchOff();
+  if (random.once(2)) world.until(`${node.name} is down`, DRILL_MS, () => readState() === "down");
+  world.write(planLabels(sim, drawRequest(sim)));
+  waitFor(sim, `a backup without ${node.name}`, () => findUnsaved(sim));
+  if (others.length > 0) sim.count("backups beside a lost server");
+  if (others.some(({ standby, captures }) => captures && standby?.nodeName === node.name)) {
+    sim.count("backups whose standby is on a lost server");
+  }
+
+  node.switchOn();
+  world.until(`${node.name} is back`, DRILL_MS, () => node.hasSession && readState() === "ready");
 }
 
 /** The image is from before the other drills, which have taken a snapshot of every set. */
@@ -208,7 +228,7 @@ export function removeVolumes(sim: SetWorld): void {
       const { standby: current, offsite } = reread(sim, set);
       isSaved &&= (current?.snapshot?.takenAt ?? 0) <= (offsite?.takenAt ?? 0);
       if (!vanished.includes(name)) {
-        ledger.lose(name, [...ledger.listSurvivors(name)]);
+        ledger.lose({ name, machine: disk.machine }, [...ledger.listSurvivors(name)]);
         disk.removed = [...disk.removed, name];
       }
       disk.present.delete(name);

@@ -1,12 +1,14 @@
 /** After the faults, every operation ends, every task runs, and nothing is left behind. */
 import { assert } from "@skein/common/assert";
 import type { ServiceSpec } from "@skein/common/model/service";
+import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeTask, listMountedVolumes } from "../volumes/history.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import { activate } from "../world/service-operations.ts";
 import { passTime } from "./backup-actions.ts";
+import { admitEverywhere } from "./constraints.ts";
 import { getNewestFiles } from "./set-disk.ts";
 import { describeSet, HOUR_MS, type SetWorld } from "./set-world.ts";
 
@@ -23,6 +25,7 @@ export function settle(sim: SetWorld): void {
   for (;;) {
     const command = activate(history.view);
     if (command !== undefined) world.write(command);
+    admitEverywhere(sim);
     if (sim.isRetrying) passTime(sim, 120_000);
     if (sim.sets.some(avoidsOtherNodes)) passTime(sim, HOUR_MS);
     const { index } = history.view;
@@ -53,11 +56,15 @@ function isProtected({ history }: SetWorld, { labels }: ServiceSpec): boolean {
   return "skein.snapshot.schedule" in labels || (coversAll && !labels["skein.backup.uncovered"]);
 }
 
-/** Every written volume is saved. It may be listed as uncovered, unless its task is protected. */
+/**
+ * Every written volume on a machine that is on is saved. It may be listed as uncovered, unless its
+ * task is protected.
+ */
 export function findUnsaved(sim: SetWorld): string | undefined {
   const { view } = sim.history;
   const items = sim.backups.listStatus();
   for (const { machine, present } of sim.disks) {
+    if (sim.node(machine).isSwitchedOff) continue;
     const tasks = sim
       .node(machine)
       .machine.running()
@@ -87,9 +94,8 @@ function findTaskFault(sim: SetWorld): string | undefined {
     const tasks = view
       .slotsOfService(id)
       .flatMap(({ taskId }) => (taskId && view.tasks.get(taskId)) ?? []);
-    if (spec.mode.kind === "replicated" && tasks.length < spec.mode.replicas) {
-      return `${spec.name} lacks a task`;
-    }
+    const count = spec.mode.kind === "global" ? sim.servers.length : getReplicas(spec.mode);
+    if (tasks.length < (count ?? 0)) return `${spec.name} lacks a task`;
     for (const task of tasks) {
       if (waitsForUser(sim, task)) continue;
       if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);

@@ -4,7 +4,8 @@
  */
 import { assert } from "@skein/common/assert";
 import type { VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
-import { type Content, type Directory, getNewestFiles } from "./set-disk.ts";
+import type { Copy } from "../volumes/volume-world.ts";
+import { type Content, type Directory, getLineage, getNewestFiles } from "./set-disk.ts";
 import type { SetWorld } from "./set-world.ts";
 
 /** What the operator saw and said when asking for an operation. */
@@ -15,6 +16,8 @@ export interface Consent {
   readonly content?: Content;
   /** The operator said that the owner is off, and a task there may write all the same. */
   mayBeSplit: boolean;
+  /** The owner's node was listed, and was not ready. */
+  readonly isOwnerSilent?: boolean;
 }
 
 export class Ledger {
@@ -27,7 +30,7 @@ export class Ledger {
   /** What a cancelled install leaves. The leader cannot know which of these copies exist. */
   readonly unfinished = new Set<string>();
   readonly #sim: SetWorld;
-  /** The writes that must be in each volume. */
+  /** The writes that must be in each volume, by its lineage. */
   readonly #wanted = new Map<string, number[]>();
   /** The directories that a switch has replaced, by identity. */
   readonly #replaced = new Map<string, VolumeOperation>();
@@ -48,7 +51,8 @@ export class Ledger {
       const subject = `${name} on ${machine} (${identity})`;
       const operation = this.#replaced.get(identity);
       if (operation === undefined) {
-        const wanted = this.#wanted.get(name) ?? [];
+        const lineage = getLineage(name, machine);
+        const wanted = this.#wanted.get(lineage) ?? [];
         const isCurrent = directory.isWritten && wanted.at(-1) === writes.at(-1);
         const lost = isCurrent ? [] : wanted.filter((write) => !writes.includes(write));
         assert(lost.length === 0, () => `${subject} lacks the acknowledged writes ${lost}`);
@@ -58,7 +62,7 @@ export class Ledger {
           `${subject} is not what was restored`,
         );
         wanted.push(this.latest);
-        this.#wanted.set(name, wanted);
+        this.#wanted.set(lineage, wanted);
       } else {
         const isAllowed = this.consents.get(operation.id)?.mayBeSplit === true;
         assert(isAllowed, `a task writes to ${subject} after the switch of a ${operation.kind}`);
@@ -93,7 +97,8 @@ export class Ledger {
     for (const { identity } of listNew(before, after)) this.#replaced.set(identity, last);
     for (const { name, identity } of listNew(after, before)) {
       this.#replaced.delete(identity);
-      this.#wanted.set(name, [...(this.#undo.get(last.id)?.get(name) ?? [])]);
+      const wanted = this.#undo.get(last.id)?.get(name) ?? [];
+      this.#wanted.set(getLineage(name, owner?.nodeName), [...wanted]);
     }
   }
 
@@ -112,15 +117,18 @@ export class Ledger {
   }
 
   /** The volume's disk was put back. */
-  lose(name: string, writes: readonly number[]): void {
-    const kept = this.#wanted.get(name)?.filter((write) => !writes.includes(write));
-    this.#wanted.set(name, kept ?? []);
+  lose({ name, machine }: Copy, writes: readonly number[]): void {
+    const lineage = getLineage(name, machine);
+    const kept = this.#wanted.get(lineage)?.filter((write) => !writes.includes(write));
+    this.#wanted.set(lineage, kept ?? []);
   }
 
   /** A wanted write, up to `last`, that the files lack. */
-  findMissing(name: string, files: Content, last: number): number | undefined {
+  findMissing({ name, machine }: Copy, files: Content, last: number): number | undefined {
     const held = new Set(files.get(name));
-    return this.#wanted.get(name)?.find((write) => write <= last && !held.has(write));
+    return this.#wanted
+      .get(getLineage(name, machine))
+      ?.find((write) => write <= last && !held.has(write));
   }
 
   /** The writes that some disk has. */
@@ -156,14 +164,15 @@ export class Ledger {
 
   #switch(before: VolumeSet, after: VolumeSet, operation: VolumeOperation): void {
     const consent = this.consents.get(operation.id);
-    const wanted = new Map(before.volumes.map((name) => [name, this.#wanted.get(name) ?? []]));
+    const listWanted = (name: string) => this.#wanted.get(getLineage(name, before.owner?.nodeName));
+    const wanted = new Map(before.volumes.map((name) => [name, listWanted(name) ?? []]));
     this.#undo.set(operation.id, wanted);
     for (const { name, identity } of listNew(before, after)) {
       if (after.volumes.includes(name)) this.#replaced.set(identity, operation);
     }
     for (const { name, identity } of listNew(after, before)) {
       const kept = wanted.get(name)?.filter((write) => consent?.keeps(name, write) ?? true);
-      this.#wanted.set(name, kept ?? []);
+      this.#wanted.set(getLineage(name, after.owner?.nodeName), kept ?? []);
       this.#replaced.delete(identity);
       this.#restored.set(identity, consent?.content?.get(name));
     }
@@ -172,7 +181,9 @@ export class Ledger {
 
   #checkSurvivors(subject: string, name: string, writes: readonly number[]): void {
     const left = this.listSurvivors(name);
-    const lost = this.#wanted.get(name)?.find((one) => writes.includes(one) && !left.has(one));
+    const lineages = new Set(this.#sim.disks.map(({ machine }) => getLineage(name, machine)));
+    const wanted = [...lineages].flatMap((lineage) => this.#wanted.get(lineage) ?? []);
+    const lost = wanted.find((one) => !left.has(one) && writes.includes(one));
     assert(lost === undefined, `${subject} was deleted, and had the only copy of write ${lost}`);
   }
 }

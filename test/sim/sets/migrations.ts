@@ -10,7 +10,8 @@ import { labelTask } from "../volumes/history.ts";
 import type { Action, Done } from "../volumes/operator.ts";
 import { serviceSpec } from "../world/operator.ts";
 import type { SimMachine } from "../world/sim-engine.ts";
-import type { Operator } from "./set-actions.ts";
+import { admitEverywhere } from "./constraints.ts";
+import { moveCopy, type Operator } from "./set-actions.ts";
 import { describeSet, type SetWorld } from "./set-world.ts";
 
 const JOB = "migrate";
@@ -29,19 +30,42 @@ export function listDatabases({ history }: SetWorld): readonly Service[] {
   return history.services.filter(({ spec }) => spec.name !== JOB && spec.name !== POOL);
 }
 
+export function listReplicated(sim: SetWorld): readonly Service[] {
+  return listDatabases(sim).filter(({ spec }) => spec.mode.kind === "replicated");
+}
+
 /** One in four fails every time, so it is retried for as long as it exists. */
 function migrate(operator: Operator, done: Done): void {
   const { sim, random } = operator;
-  const database = operator.choose(listDatabases(sim))?.spec.name;
+  const database = operator.choose(listReplicated(sim))?.spec.name;
   if (database === undefined || listRunningMigrations(sim).length > 0) return done(false);
 
   const env = [`V=${random.below(1000)}`, `EXIT=${random.once(4) ? 1 : 0}`];
   const mode = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
   const run = (needed: string): void =>
-    put(operator, { ...buildSpec(JOB, needed, env), mode }, done);
+    put(operator, { ...buildSpec(JOB, needed, env), mode }, (isAccepted) => {
+      if (random.once(2)) done(isAccepted);
+      else sim.world.clock.after(300, () => disturb(operator, database, () => done(isAccepted)));
+    });
 
   if (random.once(2)) run(database);
   else put(operator, buildSpec(POOL, database, []), () => run(POOL));
+}
+
+/** Moves the database, or drains its node. By chance alone, few moves would meet a migration. */
+function disturb(operator: Operator, database: string, done: Done): void {
+  const { view } = operator.sim.history;
+  const copy = view.volumes.list().find(({ slots }) => slots.includes(`${database}.1`));
+  const node = copy && view.nodes.get(copy.nodeId);
+  if (copy === undefined || node === undefined) return done(false);
+  const hasDrain = operator.sim.servers.some(
+    ({ config }) => view.nodes.get(config.nodeId)?.spec.availability === "drain",
+  );
+  if (hasDrain || operator.random.once(2)) return moveCopy(operator, copy, done);
+
+  const spec = { ...node.spec, availability: "drain" } as const;
+  operator.note(`set ${node.id} to drain`);
+  operator.send({ kind: "update-node", nodeId: node.id, version: node.version, spec }, done);
 }
 
 function buildSpec(name: string, needed: string, env: readonly string[]): ServiceSpec {
@@ -70,11 +94,12 @@ function force(operator: Operator, done: Done): void {
   put(operator, { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }, done);
 }
 
-/** Lets a migration's process exit after a while. Other processes run until they are stopped. */
+/** Lets a job's process exit after a while. Other processes run until they are stopped. */
 export function scheduleMigrationExit(sim: SetWorld, machine: SimMachine, id: TaskId): void {
-  const code = machine.processes.get(id)?.spec.env["EXIT"];
+  const { EXIT: code, RUN_MS: runMs } = machine.processes.get(id)?.spec.env ?? {};
   if (code === undefined) return;
-  sim.world.clock.after(sim.random.pick(RUN_MS), () => machine.end(id, Number(code)));
+  const delayMs = Number(runMs ?? sim.random.pick(RUN_MS));
+  sim.world.clock.after(delayMs, () => machine.end(id, Number(code)));
 }
 
 /** The tasks whose process runs, unless they were forced to end or their node is not ready. */
@@ -118,6 +143,7 @@ export function finishMigrations(sim: SetWorld): void {
   const end = world.clock.now() + MOVES_END_MS;
   for (let fault = findUnfinished(sim); fault !== undefined; fault = findUnfinished(sim)) {
     assert(world.clock.now() < end, fault);
+    admitEverywhere(sim);
     world.run(500);
   }
 
@@ -145,6 +171,8 @@ function findUnfinished(sim: SetWorld): string | undefined {
   if (node.status.state !== "ready") return `the drained node ${node.id} is not ready`;
 
   const [left] = sim.node(node.description.hostname).machine.running();
+  // The leader may take a task for ended that its node has restarted. The node then stops it.
+  if (left?.stopped && sim.starts.isRestarted(left.spec.taskId)) return `${left.spec.name} stops`;
   assert(left === undefined, `${left?.spec.name} runs on a node whose drain has ended`);
   sim.count("drains that end");
   return undefined;

@@ -112,6 +112,7 @@ export class ModelHost implements JobHost {
     if (job.kind === "lock") return yield* this.#lock(job);
     onProgress({ bytes: 1 });
     yield this.#pause();
+    while (this.#sim.stalled.has(job.kind)) yield POLL_MS;
     need(!this.#sim.isFaulty || !this.#random.once(15), "the disk has failed");
     if (job.kind === "capture") return yield* this.#capture(job);
     if (job.kind === "seal") return yield* this.#seal(job);
@@ -206,6 +207,7 @@ export class ModelHost implements JobHost {
     const isOpen = peer.#accepts(this, job) && standby.state === state;
     need(isOpen, "the standby closed the link", STANDBY_FAULT);
     assert(epoch >= (state.last?.epoch ?? 0), "a standby accepted a patch of an earlier epoch");
+    if (files === undefined) this.#sim.standbys.firstFilesArrived(to.standbyId);
     const sequence = getNextSequence(state);
     const patch = { sequence, digest: getDigest(content), dataBytes: 1, ...result };
     standby.patches.set(sequence, content);

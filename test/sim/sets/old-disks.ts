@@ -50,7 +50,7 @@ export class OldDisks {
       if (old === undefined || old.writes.length === 0 || ledger.isReplaced(directory)) continue;
       const lost = directory.writes.filter((write) => !old.writes.includes(write));
       this.#guard(directory, lost);
-      ledger.lose(directory.name, lost);
+      ledger.lose(directory, lost);
       directory.writes.splice(0, Infinity, ...old.writes);
       directory.sequence = old.sequence;
       this.reverted.add(directory.identity);

@@ -33,7 +33,7 @@ export class PhaseFaults {
         source: previous?.nodeName,
         target: target?.nodeName,
       }[fault.role];
-      const node = name === undefined ? undefined : this.#sim.node(name);
+      const node = world.nodes.find((one) => one.name === name);
       if (node?.workerLives !== true) return;
       const key = describe(fault, phase);
       world.note(`fault: ${key}, ${node.name}`);

@@ -27,11 +27,14 @@
  *   run, standbys have snapshots, and the leader stops writing. No lock, unlisted standby or
  *   unlisted copy remains.
  * - An automatic standby goes with the volumes that the operator removes, unless one had vanished.
+ * - While one server is lost, a request saves the volumes of the others.
+ * - What standby-checks.ts, start-checks.ts and restore-checks.ts list.
  * - After an owner reboots alone, a task with a standby does not start.
  *
  * Exemptions:
  * - A migration is not protected while its node is not ready, or once the operator has forced it.
  *   Nor is a task that it needs, while that task's node is down.
+ * - A drain may be reported as ended while its node stops a task that it had restarted itself.
  * - Damage counts from the next request or check.
  * - Writes that an older disk lost must survive only in a snapshot that the leader has recorded.
  * - A task may wait for ever if its service mounts again a volume that stayed behind, or if its
@@ -52,18 +55,21 @@ import { injectFaults } from "../world/faults.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import { BACKUP_ACTIONS, HOURLY, NO_KEY, planLabels } from "./backup-actions.ts";
 import { CLUSTER_ACTIONS } from "./cluster-actions.ts";
+import { drawNodeLabels, labelServer } from "./constraints.ts";
 import { removeVolumes, runDrills } from "./drills.ts";
 import { rebootWithoutLeader, settle } from "./final-checks.ts";
 import { finishMigrations, MIGRATION_ACTIONS } from "./migrations.ts";
+import { RESTORE_ACTIONS } from "./restore-actions.ts";
 import { SET_ACTIONS } from "./set-actions.ts";
 import { PASSWORD, SetWorld } from "./set-world.ts";
+import { pickCounts, SET_SITUATIONS } from "./situations.ts";
 
 /** During this time, all faults are aimed at operations. */
 const AIMED_FAULTS_MS = 80_000;
 const RANDOM_FAULTS_MS = 10_000;
 
 export function runSetSeed({ seed }: { readonly seed: number }): SeedReport {
-  const sim = new SetWorld(seed);
+  const sim = new SetWorld({ seed, managers: seed % 3 === 2 ? 3 : 1, workers: 3 });
   try {
     return run(seed, sim);
   } catch (error) {
@@ -72,15 +78,13 @@ export function runSetSeed({ seed }: { readonly seed: number }): SeedReport {
 }
 
 function run(seed: number, sim: SetWorld): SeedReport {
-  const { world, history } = sim;
-  world.start();
-  world.until("nodes ready", 30_000, () => nodesReady(world));
-  const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
-  world.until("a table of sets", 30_000, () => getVersion() >= FEATURES.backupChecks);
-  setDestination(sim);
+  const { world, random } = sim;
+  startCluster(sim);
+  setDestination(sim, !random.once(3));
   const operator = new CarelessOperator(sim, {
     ...CLUSTER_ACTIONS,
     ...SET_ACTIONS,
+    ...RESTORE_ACTIONS,
     ...BACKUP_ACTIONS,
     ...MIGRATION_ACTIONS,
   });
@@ -100,14 +104,26 @@ function run(seed: number, sim: SetWorld): SeedReport {
   const { trace, clock } = world;
   assert(!trace.some((line) => line.includes(PASSWORD)), "a credential was logged");
   const operations = Object.values(operator.counts).reduce((sum, count) => sum + count, 0);
-  const counts = { ...operator.counts, ...sim.counts, ...sim.faults.counts };
+  const situations = pickCounts(sim.counts, SET_SITUATIONS);
+  const counts = { ...operator.counts, ...situations, ...sim.faults.counts };
   return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
 }
 
-function setDestination(sim: SetWorld): void {
-  const { world, random } = sim;
+/** Gives each server random labels. */
+export function startCluster(sim: SetWorld): void {
+  const { world, history, random } = sim;
+  world.start();
+  world.until("nodes ready", 30_000, () => nodesReady(world));
+  const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
+  const newest = Math.max(...Object.values(FEATURES));
+  world.until("all features", 30_000, () => getVersion() >= newest);
+  for (const node of sim.servers) labelServer(sim, node, drawNodeLabels(random));
+}
+
+export function setDestination(sim: SetWorld, coversAll: boolean): void {
+  const { world } = sim;
   const spec = { name: OFFSITE_SECRET, labels: {}, data: NO_KEY };
   world.write({ kind: "create-secret", secretId: secretId("destination"), spec });
-  const coverage = !random.once(3) && { "skein.backup.coverage": "all" };
+  const coverage = coversAll && { "skein.backup.coverage": "all" };
   world.write(planLabels(sim, { ...HOURLY, ...coverage }));
 }

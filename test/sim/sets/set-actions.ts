@@ -1,4 +1,5 @@
 /** What the operator does to sets, with the plans that the API uses. */
+import type { VolumeCopy } from "@skein/common/model/volume";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import {
   planBackup,
@@ -6,18 +7,17 @@ import {
   planDiscard,
   planMove,
   planPromote,
-  planRestore,
   planSnapshot,
 } from "@skein/manager/leader/volumes/sets/requests";
-import type { Action, CarelessOperator, Done } from "../volumes/operator.ts";
+import type { Action, Done, SimUser } from "../volumes/operator.ts";
 import type { Consent } from "./ledger.ts";
-import { type Content, getNewestFiles, readRetiredCopy } from "./set-disk.ts";
+import { type Content, getNewestFiles, isPerNode, readRetiredCopy } from "./set-disk.ts";
 import type { SetWorld } from "./set-world.ts";
 
-export type Operator = CarelessOperator<SetWorld>;
+export type Operator = SimUser<SetWorld>;
 type Context = Parameters<typeof planSnapshot>[0];
 type Selector = Parameters<typeof planSnapshot>[1];
-type Plan = (context: Context, selector: Selector) => ReturnType<typeof planSnapshot>;
+export type Plan = (context: Context, selector: Selector) => ReturnType<typeof planSnapshot>;
 
 export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   snapshots: onSet(4, hasStandby, (operator, set, done) =>
@@ -31,7 +31,6 @@ export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   ),
   "promotions of an owner that is off": onSet(1, mayPromote, promoteAfterLoss),
   "promotions of an owner that is cut off": onSet(2, mayPromote, promoteInPartition),
-  restores: { weight: 3, run: restore },
   discards: onSet(2, ({ retired }) => retired.length > 0, discard),
   "discards of an unused standby": onSet(
     1,
@@ -40,7 +39,7 @@ export const SET_ACTIONS: Readonly<Record<string, Action<SetWorld>>> = {
   ),
 };
 
-function isOutdated({ sim }: Operator, { directories }: VolumeSet): boolean {
+export function isOutdated({ sim }: Operator, { directories }: VolumeSet): boolean {
   return directories.some((one) => sim.ledger.isReplaced(one));
 }
 
@@ -75,14 +74,19 @@ interface Request {
   readonly consent?: Consent;
 }
 
-function ask(operator: Operator, { what, set, plan, consent }: Request, done: Done): void {
+export function ask(operator: Operator, { what, set, plan, consent }: Request, done: Done): void {
   const { wall, history, ledger } = operator.sim;
   const context = { view: history.view, wall, newId: () => operator.random.id() };
   const planned = plan(context, { name: set.volumes[0] ?? "", nodeId: set.owner?.nodeId });
   operator.note(`${what} ${set.volumes}${planned.ok ? "" : `: ${planned.error.message}`}`);
   if (!planned.ok) return done(false);
   const { command, operationId } = planned.value;
-  if (operationId !== undefined && consent !== undefined) ledger.consents.set(operationId, consent);
+  if (operationId !== undefined && consent !== undefined) {
+    // A request that repeats the running operation may add the word that the owner is off.
+    const first = ledger.consents.get(operationId) ?? consent;
+    const mayBeSplit = first.mayBeSplit || consent.mayBeSplit;
+    ledger.consents.set(operationId, { ...first, mayBeSplit });
+  }
   operator.send(command, done);
 }
 
@@ -92,19 +96,26 @@ function backUp(operator: Operator, set: VolumeSet, done: Done): void {
   const write = set.captures ? (set.standby?.snapshot?.bytes ?? 0) : ledger.latest;
   const damage = destination.listDamage(set.offsite?.repository ?? "");
   ask(operator, { what: "back up", set, plan: planBackup }, (isAccepted) => {
-    if (isAccepted) backups.requested(set.volumes, write, damage);
+    const copies = set.volumes.map((name) => ({ name, machine: set.owner?.nodeName ?? "" }));
+    if (isAccepted) backups.requested(copies, write, damage);
     done(isAccepted);
   });
 }
 
 function move(operator: Operator, done: Done): void {
+  // A global service's copies cannot move, so they are tried less often.
+  const triesAll = operator.random.once(4);
+  const copies = operator.sim.history.view.volumes.list();
+  const copy = operator.choose(
+    copies.filter(({ name, isRetired }) => !isRetired && (triesAll || !isPerNode(name))),
+  );
+  return copy === undefined ? done(false) : moveCopy(operator, copy, done);
+}
+
+export function moveCopy(operator: Operator, copy: VolumeCopy, done: Done): void {
   const { sim, random } = operator;
   // A machine that has joined again may have an outdated copy, which is not retired.
-  const copies = sim.history.view.volumes.list();
-  const copy = operator.choose(
-    copies.filter((one) => !one.isRetired && !sim.ledger.isReplaced(one)),
-  );
-  if (copy === undefined) return done(false);
+  if (sim.ledger.isReplaced(copy)) return done(false);
   const to = random.once(3) ? undefined : random.pick(sim.world.workers).config.nodeId;
   const options = { ...(to && { to }), replaces: random.once(2) };
   const plan: Plan = (context, selector) => planMove(context, selector, options);
@@ -212,24 +223,6 @@ function afterPause(
   sim.world.clock.after(random.between(0, 4000), () =>
     then(sim.history.view.volumeSets.get(set.id) ?? set),
   );
-}
-
-function restore(operator: Operator, done: Done): void {
-  const { sim, random } = operator;
-  const saved = operator.choose(
-    [...sim.destination.repositories.values()].flatMap(({ uploads }) => uploads),
-  );
-  const set = sim.sets.find(({ id }) => saved?.repository.endsWith(id));
-  if (saved === undefined || set === undefined || isOutdated(operator, set)) return done(false);
-  const suffix = random.once(5) ? operator.newName("-copy") : "";
-  const volumes = [...saved.files.keys()].map((from) => ({ from, to: from + suffix }));
-  const source = { repository: saved.repository, snapshotId: saved.id, volumes };
-  const content = new Map([...saved.files].map(([name, writes]) => [name + suffix, writes]));
-  const consent = { keeps: (name: string) => !content.has(name), content, mayBeSplit: false };
-  const to = random.once(2) ? undefined : random.pick(sim.world.workers).config.nodeId;
-  const plan: Plan = (context, selector) =>
-    planRestore(context, selector, { source, ...(to && { to }) });
-  ask(operator, { what: `restore as "${suffix}" to ${to}`, set, plan, consent }, done);
 }
 
 function discardStandby(operator: Operator, set: VolumeSet, done: Done): void {

@@ -11,6 +11,18 @@ import type { SimProcessClock } from "../sim-clock.ts";
 /** The writes in each volume, by its name. Writes are numbered across the cluster. */
 export type Content = ReadonlyMap<string, readonly number[]>;
 
+/** The operator uses this word only for volumes of global services. */
+export const PER_NODE = "cache";
+
+export function isPerNode(name: string): boolean {
+  return name.includes(PER_NODE) && !name.includes("-copy");
+}
+
+/** Names one history of writes. A global service has one on each machine. */
+export function getLineage(name: string, machine: string | undefined): string {
+  return isPerNode(name) ? `${name} on ${machine}` : name;
+}
+
 export interface Directory {
   readonly name: string;
   readonly machine: string;
@@ -44,10 +56,13 @@ export class SetDisk {
   removed: readonly string[] = [];
   locks: readonly VolumeDirectory[] = [];
   changed: (() => void) | undefined;
+  readonly #serial: string;
   #created = 0;
 
-  constructor(machine: string) {
+  /** Identities begin with `serial`, because two clusters may have machines of one name. */
+  constructor(machine: string, serial: string) {
     this.machine = machine;
+    this.#serial = serial;
   }
 
   get directories(): readonly Directory[] {
@@ -87,7 +102,7 @@ export class SetDisk {
   open(name: string): Directory {
     this.changed?.();
     this.#created += 1;
-    return this.present.get(name) ?? this.put(name, `${this.machine}-${this.#created}`, []);
+    return this.present.get(name) ?? this.put(name, `${this.#serial}-${this.#created}`, []);
   }
 
   put(name: string, identity: string, writes: readonly number[]): Directory {

@@ -2,6 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
+import type { VolumeJob } from "@skein/common/model/volume-job";
 import type { Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok } from "@skein/common/result";
 import type { Manager } from "@skein/manager/manager";
@@ -11,7 +12,7 @@ import type { SimProcessClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { History } from "../volumes/history.ts";
 import type { SimNode } from "../world/sim-node.ts";
-import { World } from "../world/world.ts";
+import { World, type WorldOptions } from "../world/world.ts";
 import { BackupChecks } from "./backup-checks.ts";
 import { Destination } from "./destination.ts";
 import { Ledger } from "./ledger.ts";
@@ -19,7 +20,12 @@ import { checkTaskStop, countMigrationWait, scheduleMigrationExit } from "./migr
 import { ModelHost } from "./model-host.ts";
 import { OldDisks } from "./old-disks.ts";
 import { PhaseFaults } from "./phase-faults.ts";
+import { RecentStates } from "./recent-states.ts";
+import { RestoreChecks } from "./restore-checks.ts";
 import { type Content, type Directory, SetDisk } from "./set-disk.ts";
+import type { Situation } from "./situations.ts";
+import { StandbyChecks } from "./standby-checks.ts";
+import { StartChecks } from "./start-checks.ts";
 
 export const PASSWORD = "the repository's password";
 export const HOUR_MS = 3_600_000;
@@ -29,41 +35,7 @@ const RETIRED_MAX = 100;
 const WRITE_MS = 300;
 const STATUS_TABLES = ["volume-set", "volume", "service", "cluster"];
 
-/** Each must occur in some seed, or the checks were not put to the test. */
-const SITUATIONS = [
-  "switches of a move",
-  "switches of a drain",
-  "switches of a promote",
-  "switches of a restore",
-  "moves that wait for a migration",
-  "drains that wait for a migration",
-  "drains that end",
-  "cancellations after the switch",
-  "writes of an owner that was not off",
-  "transfers that seed",
-  "transfers that continue",
-  "transfers that compare",
-  "backups",
-  "checks without a backup",
-  "backups that meet a writer",
-  "backups between slow captures",
-  "expired snapshots",
-  "reports of lost history",
-  "reports of an older disk",
-  "snapshots for an automatic standby",
-  "standbys that leave a full disk",
-  "retired standbys brought back",
-  "retired directories brought back",
-  "directories deleted",
-  "standbys deleted",
-  "standbys that go with their volumes",
-  "standbys that outlive their volumes",
-  "standbys that become unused",
-  "standbys that are used again",
-  "reboots of an owner without a leader",
-  "retired copies at the end",
-] as const;
-type Situation = (typeof SITUATIONS)[number] | "transfers that skip";
+export type Layout = Pick<WorldOptions, "seed" | "managers" | "workers" | "configure" | "restore">;
 
 export class SetWorld {
   readonly world: World;
@@ -71,12 +43,18 @@ export class SetWorld {
   readonly random: SimRandom;
   readonly ledger = new Ledger(this);
   readonly faults: PhaseFaults;
+  /** The nodes that run tasks and volume jobs. */
+  readonly servers: readonly SimNode[];
   readonly disks: readonly SetDisk[];
-  readonly counts: Record<string, number> = Object.fromEntries(SITUATIONS.map((key) => [key, 0]));
+  readonly counts: Record<string, number> = {};
   /** The latest worker process of each node. */
   readonly hosts = new Map<NodeId, ModelHost>();
-  readonly destination = new Destination();
+  readonly destination: Destination;
+  readonly recent = new RecentStates();
   readonly backups = new BackupChecks(this);
+  readonly standbys = new StandbyChecks(this);
+  readonly restores = new RestoreChecks(this);
+  readonly starts = new StartChecks(this);
   readonly oldDisks: OldDisks;
   /** What each capture has read, by the standby's ID and the snapshot's time. */
   readonly captured = new Map<string, Content>();
@@ -86,15 +64,17 @@ export class SetWorld {
   isFaulty = true;
   /** The ID of a set whose captures take an hour. */
   slowSet: string | undefined;
+  /** Jobs of these kinds make no progress. */
+  readonly stalled = new Set<VolumeJob["kind"]>();
   /** `engine` is the one that was asked to start the task. */
   readonly #mounts = new Map<TaskId, { directories: readonly Directory[]; engine: unknown }>();
   #index = 0;
+  #entries = 0;
 
-  constructor(seed: number) {
+  constructor(layout: Layout, destination = new Destination()) {
+    this.destination = destination;
     this.world = new World({
-      seed,
-      managers: seed % 3 === 2 ? 3 : 1,
-      workers: 3,
+      ...layout,
       follow: (manager) => this.#follow(manager),
       extras: {
         manager: (_name, clock) => ({
@@ -103,7 +83,7 @@ export class SetWorld {
         }),
         worker: (name, clock) => {
           const node = this.node(name);
-          if (node.config.role === "manager") return {};
+          if (!this.servers.includes(node)) return {};
           const volumeJobs = new ModelHost(this, node, clock);
           this.hosts.set(node.config.nodeId, volumeJobs);
           return { volumeDisk: this.disk(name).attach(clock), volumeJobs };
@@ -113,9 +93,10 @@ export class SetWorld {
     this.random = this.world.random.fork("sets");
     this.history = new History(this.world);
     this.faults = new PhaseFaults(this);
-    this.disks = this.world.workers.map(({ name }) => new SetDisk(name));
+    this.servers = this.world.nodes.filter(({ config }) => config.availability === "active");
+    this.disks = this.servers.map(({ name, config }) => new SetDisk(name, config.nodeId));
     this.oldDisks = new OldDisks(this);
-    for (const node of this.world.workers) this.#equip(node);
+    for (const node of this.servers) this.#equip(node);
     this.#write();
   }
 
@@ -169,7 +150,9 @@ export class SetWorld {
       const index = changes[0]?.index ?? 0;
       if (index <= this.#index) return;
       this.#index = index;
-      assert(index < ENTRIES_MAX, "the leader writes without end");
+      this.#entries += 1;
+      assert(this.#entries < ENTRIES_MAX, "the leader writes without end");
+      this.recent.record(manager.view, this.world.clock.now());
       for (const change of changes.filter(({ table }) => table === "volume-set")) {
         // A change has the rows of its table.
         const { before, after } = change as { before?: VolumeSet; after?: VolumeSet };
@@ -180,13 +163,19 @@ export class SetWorld {
         this.ledger.setChanged(before, after);
         this.oldDisks.setChanged(before, after);
         this.backups.setChanged(before, after);
+        this.standbys.setChanged(before, after);
+        this.restores.setChanged(before, after);
         countMigrationWait(this, after);
         if (after.operation?.phase !== before?.operation?.phase) this.faults.phaseBegan(after);
       }
       for (const change of changes.filter(({ table }) => table === "task")) {
         const { before, after } = change as { before?: Task; after?: Task };
-        if (after !== undefined) checkTaskStop(this, before, after);
+        if (after === undefined) continue;
+        checkTaskStop(this, before, after);
+        this.starts.taskChanged(before, after);
       }
+      this.standbys.entryApplied();
+      this.restores.entryApplied(index);
       if (changes.some(({ table }) => STATUS_TABLES.includes(table))) this.backups.checkStatus();
     });
   }
@@ -222,6 +211,7 @@ export class SetWorld {
       this.world.note(
         `${task} starts on ${name} with ${found}, at write ${this.ledger.latest + 1}`,
       );
+      this.starts.taskBegan(taskId, directories);
       this.ledger.write(directories);
       scheduleMigrationExit(this, machine, taskId);
     };
@@ -229,7 +219,7 @@ export class SetWorld {
 
   #write(): void {
     this.world.clock.after(WRITE_MS, () => this.#write());
-    for (const { spec } of this.world.workers.flatMap(({ machine }) => machine.running())) {
+    for (const { spec } of this.servers.flatMap(({ machine }) => machine.running())) {
       this.ledger.write(this.#mounts.get(spec.taskId)?.directories ?? []);
     }
   }

@@ -105,7 +105,8 @@ export class History {
     return {
       task,
       machine,
-      createdAt: must(this.#createdAt.get(task.id), "the task's creation"),
+      // A restored cluster begins with tasks.
+      createdAt: this.#createdAt.get(task.id) ?? 0,
       at: this.#world.clock.now(),
       order: this.placements.size,
       owner,

@@ -17,29 +17,18 @@ export interface Action<Own extends Sim = VolumeWorld> {
   run(operator: CarelessOperator<Own>, done: Done): void;
 }
 
-export class CarelessOperator<Own extends Sim = VolumeWorld> {
+/** Sends commands, and chooses none. */
+export class SimUser<Own extends Sim> {
   readonly sim: Own;
   readonly random: SimRandom;
-  /** The actions that took effect. */
-  readonly counts: Record<string, number>;
-  readonly #actions: readonly (readonly [string, Action<Own>])[];
-  #state: "working" | "stopping" | "stopped" = "working";
+  readonly #name: string;
   #names = 0;
 
-  constructor(sim: Own, actions: Readonly<Record<string, Action<Own>>>) {
+  /** Two users of one store need different names, which become part of their requests' IDs. */
+  constructor(sim: Own, name = "operator") {
+    this.#name = name;
     this.sim = sim;
-    this.random = sim.world.random.fork("operator");
-    this.counts = Object.fromEntries(Object.keys(actions).map((name) => [name, 0]));
-    // Each seed leaves some actions out, so that the others meet more often.
-    this.#actions = Object.entries(actions)
-      .filter(([name]) => name === "deploys" || !this.random.once(4))
-      .flatMap((entry) => Array.from({ length: entry[1].weight }, () => entry));
-    this.#next();
-  }
-
-  stop(): void {
-    this.#state = "stopping";
-    this.sim.world.until("the operator is done", 60_000, () => this.#state === "stopped");
+    this.random = sim.world.random.fork(name);
   }
 
   newName(prefix: string): string {
@@ -58,7 +47,7 @@ export class CarelessOperator<Own extends Sim = VolumeWorld> {
   /** Repeats one request until the store has answered, so the outcome is always known. */
   send(command: Command, done: Done): void {
     const { world } = this.sim;
-    const id = requestId(this.newName("operator-"));
+    const id = requestId(this.newName(`${this.#name}-`));
     let isAnswered = false;
     const attempt = (): void => {
       if (isAnswered) return;
@@ -71,6 +60,28 @@ export class CarelessOperator<Own extends Sim = VolumeWorld> {
       });
     };
     attempt();
+  }
+}
+
+export class CarelessOperator<Own extends Sim = VolumeWorld> extends SimUser<Own> {
+  /** The actions that took effect. */
+  readonly counts: Record<string, number>;
+  readonly #actions: readonly (readonly [string, Action<Own>])[];
+  #state: "working" | "stopping" | "stopped" = "working";
+
+  constructor(sim: Own, actions: Readonly<Record<string, Action<Own>>>) {
+    super(sim);
+    this.counts = Object.fromEntries(Object.keys(actions).map((name) => [name, 0]));
+    // Each seed leaves some actions out, so that the others meet more often.
+    this.#actions = Object.entries(actions)
+      .filter(([name]) => name === "deploys" || !this.random.once(4))
+      .flatMap((entry) => Array.from({ length: entry[1].weight }, () => entry));
+    this.#next();
+  }
+
+  stop(): void {
+    this.#state = "stopping";
+    this.sim.world.until("the operator is done", 60_000, () => this.#state === "stopped");
   }
 
   #next(): void {

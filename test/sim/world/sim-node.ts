@@ -15,7 +15,12 @@ import { Worker, type WorkerDeps } from "@skein/worker/agent/worker";
 import type { SimClock, SimProcessClock, SimProcessOptions } from "../sim-clock.ts";
 import type { SimEndpoint, SimNetwork } from "../sim-network.ts";
 import type { SimRandom } from "../sim-random.ts";
-import { followDenyList, forceStorage } from "./manager-shell.ts";
+import {
+  followDenyList,
+  forceStorage,
+  openRestoredStorage,
+  type Restore,
+} from "./manager-shell.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { SimDataPlane } from "./sim-data-plane.ts";
 import { SimEngine, SimMachine } from "./sim-engine.ts";
@@ -32,6 +37,7 @@ export interface ExtraDeps {
 
 export interface SimNodeOptions {
   readonly extras: ExtraDeps | undefined;
+  readonly restore?: Restore | undefined;
   readonly config: NodeConfig;
   readonly clusterId: ClusterId;
   readonly clock: SimClock;
@@ -177,7 +183,9 @@ export class SimNode {
     const bootstrap = this.#wipes === 0 ? (this.config.bootstrap ?? []) : [];
     const random = this.#options.random.fork(`manager-${this.#lives}`);
     const log = this.#log("manager");
-    (isForced ? forceStorage(this.#dropped) : openRaftStorage)(
+    const { restore } = this.#options;
+    const open = restore ? openRestoredStorage(restore, this.config) : openRaftStorage;
+    (isForced ? forceStorage(this.#dropped) : open)(
       {
         disk: this.#managerDisk.disk,
         directory: "raft",

@@ -17,6 +17,7 @@ import { SimClock } from "../sim-clock.ts";
 import { SimNetwork } from "../sim-network.ts";
 import { SimRandom } from "../sim-random.ts";
 import { configNode } from "./config-server.ts";
+import type { Restore } from "./manager-shell.ts";
 import { NoHarmChecks } from "./no-harm-checks.ts";
 import { RaftChecks } from "./raft-checks.ts";
 import { type ExtraDeps, SimNode } from "./sim-node.ts";
@@ -31,6 +32,10 @@ export interface WorldOptions {
   readonly mayFork?: boolean;
   /** Called for each manager process, before it starts. */
   readonly follow?: (manager: Manager) => void;
+  /** Changes a node's usual settings. */
+  readonly configure?: (config: NodeConfig) => NodeConfig;
+  /** The first state of a restored cluster. */
+  readonly restore?: Restore;
 }
 
 export class World implements ClientWorld {
@@ -45,18 +50,21 @@ export class World implements ClientWorld {
   readonly noHarm = new NoHarmChecks();
   /** The managers' counter metrics, summed by name. */
   readonly counted = new Map<string, number>();
-  #requests = 0;
+  #requests: number;
 
   constructor(options: WorldOptions) {
+    // A restored store remembers the IDs of the old cluster's requests.
+    this.#requests = options.restore ? 1_000_000 : 0;
     this.random = new SimRandom(options.seed);
     this.network = new SimNetwork({ clock: this.clock, random: this.random });
-    const id = clusterId("simulated");
-    this.nodes = layOut(options).map(
+    const configs = layOut(options).map((config) => options.configure?.(config) ?? config);
+    this.nodes = configs.map(
       (config) =>
         new SimNode({
           config,
           extras: options.extras,
-          clusterId: id,
+          restore: options.restore,
+          clusterId: config.clusterId,
           clock: this.clock,
           network: this.network,
           random: this.random.fork(config.name),
