@@ -188,8 +188,11 @@ const MATRICES = [
  */
 const LONG_DRILL = "test/production/drill.test.ts";
 
-/** It downloads Debian 13. The gate has test/production/production.test.ts. */
-const LONG_POSTGRES_HA = "test/production/postgres-ha.test.ts";
+/** They download Debian 13. The gate has test/production/production.test.ts. */
+const LONG_POSTGRES_HA = [
+  "test/production/postgres-ha.test.ts",
+  "test/production/postgres-ha-shop.test.ts",
+];
 
 /** The gate has disk-policy.test.ts, and evictor.test.ts. */
 const LONG_SMALLEST = "test/production/smallest-server.test.ts";
@@ -268,7 +271,7 @@ const FULL: readonly Definition[] = [
     name: "production",
     ...REAL,
     mocha: ["test/production/*.test.ts"],
-    except: [LONG_DRILL, LONG_POSTGRES_HA, LONG_SMALLEST, ...ONLY_LONG],
+    except: [LONG_DRILL, ...LONG_POSTGRES_HA, LONG_SMALLEST, ...ONLY_LONG],
     needs: ["root", "namespaces", "docker"],
   },
   { name: "machines", ...REAL, mocha: ["test/machines/*.test.ts"], except: ONLY_LONG },
@@ -430,7 +433,7 @@ const LONG: readonly Definition[] = [
     hostNetwork: true,
     // It bounds an outage, and Patroni replaces a primary that is starved.
     exclusive: true,
-    mocha: [LONG_POSTGRES_HA],
+    mocha: LONG_POSTGRES_HA,
     needs: ["root", "namespaces", "nftables", "docker"],
   },
   {

@@ -37,7 +37,7 @@ export class Members {
   /** A member that restarts gets a new task. */
   async listTaskIds(): Promise<readonly string[]> {
     const tasks = [...(await this.#listTasks("shop_pg")), ...(await this.#listTasks("shop_etcd"))];
-    return tasks.map(({ ID }) => ID);
+    return tasks.filter(({ Status }) => Status.State === "running").map(({ ID }) => ID);
   }
 
   /** Waits until any member may fail, and returns the primary's server. */
