@@ -176,6 +176,7 @@ const MATRICES = [
   "test/images/networks.test.ts",
   "test/kernel/flows.test.ts",
   "test/kernel/planes.test.ts",
+  "test/kernel/rehearsal.test.ts",
   "test/production/boot.test.ts",
   "test/production/ssh.test.ts",
   "test/production/without-leader.test.ts",

@@ -9,6 +9,7 @@ import { BridgedHosts } from "../hosts/network.ts";
 import { BUSYBOX, needContainerNetworks } from "../images/busybox.ts";
 import { Machine } from "../support/machine.ts";
 import { taskDirectory } from "../support/task-directory.ts";
+import { selectRows } from "../support/tier.ts";
 import { until } from "../support/wait.ts";
 import { NOBODY, needRootless } from "./rootless.ts";
 
@@ -30,7 +31,7 @@ const dns = require("dgram").createSocket("udp4", (query, from) => {
 const WAYS = ["tcp", "udp", "dns"];
 const PLAIN = ["tcp-plain"];
 
-for (const plane of ["loopback", "rootless", "kernel"] as const) {
+for (const plane of selectRows({ full: ["loopback"], long: ["rootless", "kernel"] })) {
   describe(`a rehearsal on the ${plane} plane`, function rehearsal() {
     this.timeout(3 * DEADLINE_MS);
     let hosts: BridgedHosts;

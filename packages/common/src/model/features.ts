@@ -139,6 +139,8 @@ export const FEATURES = {
 
   /** The node labels `skein.volume.*` only show the table of volumes. An update keeps them. */
   shownVolumeLabels: 18,
+  /** The notices `log-end` and `rival`. An older manager would log them as malformed. */
+  recoveryNotices: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -4,6 +4,7 @@
  * received on incoming connections. Raft handles lost messages. A refused dial proves that the
  * peer's process is gone, so it is reported immediately.
  */
+
 import { compareIds, type NodeId, nodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import { LOG_EVENTS, type Log } from "@skein/common/io/log";
@@ -16,6 +17,7 @@ import type {
   RefusalCause,
 } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import { FEATURES } from "@skein/common/model/features";
 import { OLD_CLUSTER_STEPS, PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import type { Instant } from "@skein/common/time";
 import { SPLIT_REFUSAL } from "@skein/common/trust/refusal-cause";
@@ -40,8 +42,6 @@ const REDIAL_MS_MIN = 50;
 const REDIAL_MS_MAX = 1000;
 /** Longest time for which a manager that starts puts off its campaign for a silent peer. */
 const FIRST_DIAL_MS = 1000;
-/** A manager with an older command version logs `log-end` and `rival` as malformed. */
-const NOTICES_VERSION = 18;
 
 export interface RaftPeersOptions {
   readonly self: RaftId;
@@ -211,7 +211,7 @@ export class RaftPeers {
 
   notify(notice: RaftPeerNotice, to: Iterable<RaftId> = this.#peers.keys()): void {
     for (const id of to) {
-      const isRead = (this.#versions.get(id) ?? 0) >= NOTICES_VERSION;
+      const isRead = (this.#versions.get(id) ?? 0) >= FEATURES.recoveryNotices;
       if (isRead) this.#peers.get(id)?.link?.send(encode(notice));
     }
   }

@@ -133,7 +133,9 @@ function findExcessHistory(view: ClusterView, service: Service): readonly TaskId
   const limit = Math.max(0, (view.cluster?.taskHistoryLimit ?? 0) - 1);
   const spare = listSpareHistory(view, service, limit).flat();
   if (spare.length === 0) return [];
-  const restarting = new Set(listSlotStates(view, service).map(findRestartingMember));
+  const states = listSlotStates(view, service);
+  // An only replica takes no turns.
+  const restarting = new Set(states.length > 1 ? states.map(findRestartingMember) : []);
   return spare.filter((task) => !restarting.has(task)).map(({ id }) => id);
 }
 
