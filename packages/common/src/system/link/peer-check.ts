@@ -10,7 +10,7 @@ export interface PeerCheck {
   manager(certificate: PeerCertificate, url: string): PeerDecision;
   /** Checks a peer whose certificate has the right signature, but not the right dates. */
   expired(certificate: PeerCertificate): Exclude<PeerDecision, "accepted">;
-  /** True while two sides lead. No node is told of its removal then. */
+  /** True while two sides lead. A refusal then does not name a removal. */
   isSplit(): boolean;
 }
 
