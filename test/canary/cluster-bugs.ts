@@ -236,6 +236,12 @@ export const REMOVAL_BUGS: readonly PlantedBug[] = [
         from: "  if (isFormerManager(by.nodeId)) return undefined;\n",
         to: "",
       },
+      // A manager with a leader has this second defence.
+      {
+        file: "packages/manager/src/manager.ts",
+        from: "if (isRemoval && hasOtherLeader)",
+        to: "if (false)",
+      },
     ],
     why: "the old managers stop the survivor of a lost quorum",
     hunt: SIMULATOR,
