@@ -50,7 +50,7 @@ export interface SimEndpoint extends Network {
   ): Listener & { port(): number };
   /** Refuses these nodes as removed, and closes their links. */
   setRemoved(nodes: Iterable<string>): void;
-  /** While this returns true, a removed node is refused without being told why. */
+  /** While this returns true, a removed node is refused without a reason. */
   isSplit: () => boolean;
   /** kill -9: the process stops for good, its ports refuse dials, and its links close. */
   kill(): void;
