@@ -2,28 +2,19 @@
  * A replicated service has as many slots as replicas (Swarm's replicated orchestrator). restart.ts
  * and update.ts decide whether a slot's task must be replaced.
  *
- * Invariants:
- *   O1. New slots take the lowest free numbers.
- *   O2. Scaling down removes slots without a running task first, so that serving tasks are kept.
- *       Among equal slots, the highest number is removed first.
+ * Invariant O1: new slots take the lowest free numbers.
  */
 import { taskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import type { Command, CommandOf } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
-import type { ClusterView } from "../../store/view.ts";
 import { waitForPredecessors } from "./fill-item.ts";
-import {
-  canReplacePredecessor,
-  groupPreviousTasks,
-  listSlotStates,
-  type SlotState,
-} from "./slot-state.ts";
+import { orderForRemoval } from "./scale-down.ts";
+import { groupPreviousTasks } from "./slot-state.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 
 type FillItem = CommandOf<"fill-slots">["items"][number];
-type RemoveItem = CommandOf<"remove-slots">["items"][number];
 
 const cache = createServiceCache();
 
@@ -46,10 +37,10 @@ function decideService(context: ControllerContext, service: Service): readonly C
     }));
   }
   if (missing === 0) return [];
-  return batchCommands(surplus(view, listSlotStates(view, service), -missing), (items) => ({
+  return batchCommands(orderForRemoval(view, service).slice(0, -missing), (slots) => ({
     kind: "remove-slots",
     serviceId,
-    items,
+    items: slots.map(({ slot, generation }) => ({ slot, generation })),
   }));
 }
 
@@ -72,21 +63,4 @@ function newSlots(
     items.push({ slot, generation: 0, taskId: id, taskIndex, desired, failures: 0, ...waits });
   }
   return items;
-}
-
-function surplus(
-  view: ClusterView,
-  states: readonly SlotState[],
-  count: number,
-): readonly RemoveItem[] {
-  return states
-    .toSorted((a, b) => usefulness(view, a) - usefulness(view, b) || b.slot.slot - a.slot.slot)
-    .slice(0, count)
-    .map(({ slot }) => ({ slot: slot.slot, generation: slot.generation }));
-}
-
-/** Ranks a slot for scaling down: serving tasks are kept longest, then running tasks. */
-function usefulness(view: ClusterView, { task }: SlotState): number {
-  if (task === undefined || task.status.state !== "running") return 0;
-  return canReplacePredecessor(view, task) ? 2 : 1;
 }

@@ -171,8 +171,11 @@ function failingNodes(
   const counts = new Map<NodeId, number>();
   for (const task of failed) {
     if (task.nodeId === undefined || task.taskIndex !== taskIndex) continue;
+    // The history may be too short to show that many failures of one slot.
+    const inRow = view.slots.get(slotKey(task.serviceId, task.slot))?.failures ?? 0;
+    const isLooping = inRow >= NODE_FAILURES_MAX;
     const willRepeat =
-      (task.status.state === "rejected" || countSpareAttempts(view, task) > 0) &&
+      (task.status.state === "rejected" || isLooping || countSpareAttempts(view, task) > 0) &&
       (isRefusedForRoom(task) || !isNodeFailure(task.status));
     counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + (willRepeat ? NODE_FAILURES_MAX : 1));
   }

@@ -11,7 +11,7 @@ const shape = fc.record({
   rack: fc.constantFrom("1", "2"),
   tasks: fc.nat(3),
   serviceTasks: fc.nat(2),
-  penalty: fc.constantFrom(0 as const, 1 as const),
+  penalty: fc.constantFrom(0 as const, 1 as const, 2 as const),
   room: fc.nat(3),
 });
 type Shape = typeof shape extends fc.Arbitrary<infer T> ? T : never;

@@ -4,7 +4,7 @@
  * the same nodes as the tree (spread.ts); scan.test.ts compares the two.
  */
 import type { NodeCandidate } from "./filter.ts";
-import { getSpreadValue, isBetterNode } from "./spread.ts";
+import { compareFitness, getSpreadValue, isBetterNode } from "./spread.ts";
 
 /** The number of the service's active tasks on the nodes with one value of a spread label. */
 interface Count {
@@ -43,6 +43,8 @@ export class NodeScan {
 const NO_BRANCHES: readonly Count[] = [];
 
 function isBefore(a: Entry, b: Entry): boolean {
+  const fitness = compareFitness(a.candidate, b.candidate);
+  if (fitness !== 0) return fitness < 0;
   for (let level = 0; level < a.branches.length; level += 1) {
     const difference = (a.branches[level]?.tasks ?? 0) - (b.branches[level]?.tasks ?? 0);
     if (difference !== 0) return difference < 0;
@@ -58,7 +60,7 @@ class Branches {
   walk(candidate: NodeCandidate, labels: readonly string[]): readonly Count[] {
     const [label, ...rest] = labels;
     if (label === undefined) return NO_BRANCHES;
-    const value = getSpreadValue(candidate, label);
+    const value = getSpreadValue(candidate.info.node, label);
     const below = this.#below.get(value) ?? { count: { tasks: 0 }, branches: new Branches() };
     this.#below.set(value, below);
     below.count.tasks += candidate.serviceTasks;

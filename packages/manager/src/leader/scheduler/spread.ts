@@ -8,10 +8,12 @@
  *       full node still count for their zone.
  *   S2. A placement changes only the chosen path, so sifting down the heap tops along that path
  *       keeps every heap in order. A placement therefore takes logarithmic time, not linear.
+ *   S3. A node on which the task is likely to fail comes last, whatever its branch counts.
  */
 
-import { compareIds } from "@skein/common/ids";
+import { must } from "@skein/common/assert";
 import { toNodeLabelName } from "@skein/common/model/constraint";
+import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import { getNodeAttribute, getNodeLabel } from "./constraint.ts";
 import type { NodeCandidate } from "./filter.ts";
@@ -33,6 +35,11 @@ export function isBetterNode(a: NodeCandidate, b: NodeCandidate): boolean {
   if (a.serviceTasks !== b.serviceTasks) return a.serviceTasks < b.serviceTasks;
   if (a.info.tasks !== b.info.tasks) return a.info.tasks < b.info.tasks;
   return a.rank < b.rank;
+}
+
+/** Negative if the task is likelier to run on `a` (S3). Needing the reserve is no obstacle. */
+export function compareFitness(a: NodeCandidate, b: NodeCandidate): number {
+  return Math.max(1, a.penalty) - Math.max(1, b.penalty);
 }
 
 /** The `binpack` order: least room left, then most tasks, so that other nodes stay empty. */
@@ -88,7 +95,7 @@ export function listSpreadLabels({ spread }: TaskSpec): readonly string[] {
 }
 
 /** A node without the label is in the branch of the empty value. */
-export function getSpreadValue({ info: { node } }: NodeCandidate, label: string): string {
+export function getSpreadValue(node: Node, label: string): string {
   return getNodeLabel(label, node) ?? getNodeAttribute(label, node) ?? "";
 }
 
@@ -121,7 +128,7 @@ function byLabel(
 ): Map<string, NodeCandidate[]> {
   const groups = new Map<string, NodeCandidate[]>();
   for (const candidate of candidates) {
-    const name = getSpreadValue(candidate, label);
+    const name = getSpreadValue(candidate.info.node, label);
     const group = groups.get(name);
     if (group === undefined) groups.set(name, [candidate]);
     else group.push(candidate);
@@ -134,12 +141,11 @@ function byLabel(
  * the same zone.
  */
 function isEmptier(a: SpreadBranch, b: SpreadBranch): boolean {
-  if (a.serviceTasks !== b.serviceTasks) return a.serviceTasks < b.serviceTasks;
+  const bestOfA = must(findBestNode(a), "a node");
+  const bestOfB = must(findBestNode(b), "a node");
+  const order = compareFitness(bestOfA, bestOfB) || a.serviceTasks - b.serviceTasks;
+  if (order !== 0) return order < 0;
   const childOfA = a.children?.top();
   const childOfB = b.children?.top();
-  if (childOfA !== undefined && childOfB !== undefined) return isEmptier(childOfA, childOfB);
-  const bestOfA = findBestNode(a);
-  const bestOfB = findBestNode(b);
-  if (bestOfA === undefined || bestOfB === undefined) return compareIds(a.value, b.value) < 0;
-  return isBetterNode(bestOfA, bestOfB);
+  return childOfA && childOfB ? isEmptier(childOfA, childOfB) : isBetterNode(bestOfA, bestOfB);
 }
