@@ -27,6 +27,7 @@ import {
 } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
+import { findFailingNode } from "../../leader/orchestrator/failing-node.ts";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { findFailureReason, getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
 import { listensOnWrongAddress } from "../../leader/orchestrator/update-phase.ts";
@@ -63,7 +64,7 @@ export function findServiceProblems(
   const issues = [
     ...findHeldIssue(view, service),
     ...findUpdateIssue(view, service),
-    ...mergeByRemedy(found),
+    ...mergeByRemedy(found).map((issue) => addFailingNode(view, service, issue)),
     ...findStartIssue(view, service, now),
   ].map((issue) =>
     issue.remedy === explainCommand(name) ? addUnavailableNodes(view, service, issue) : issue,
@@ -89,6 +90,13 @@ function addUnavailableNodes(view: ClusterView, service: Service, issue: Issue):
   const found = explainUnavailableNodes(view, service);
   if (found === undefined) return issue;
   return { ...found, kind: issue.kind, problem: `${issue.problem}; ${found.problem}` };
+}
+
+function addFailingNode(view: ClusterView, service: Service, issue: Issue): Issue {
+  const isRepeated = issue.kind === "crash-loop" || issue.kind === "task-rejected";
+  const node = isRepeated ? findFailingNode(view, service) : undefined;
+  if (node === undefined) return issue;
+  return { ...issue, remedy: `check node ${node}, since it fails only there: ${issue.remedy}` };
 }
 
 function findHeldIssue(view: ClusterView, service: Service): readonly Issue[] {

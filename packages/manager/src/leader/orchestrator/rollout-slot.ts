@@ -12,6 +12,7 @@ import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isFirstRefusal } from "../scheduler/disk-room.ts";
 import { countSpareAttempts } from "../scheduler/joined-machines.ts";
+import { findFailingNode } from "./failing-node.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot, getNodeWaitDeadline } from "./slot-decision.ts";
 import { isServingOrBusy, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -132,7 +133,9 @@ function checkFailures(
   const isRecent = (last ?? at.slot).version > service.specIndex;
   const usual = last?.status.state === "rejected" ? REJECTIONS_MAX : FAILURES_MAX;
   const countMax = usual + (last ? countSpareAttempts(view, last) : 0);
-  const named = { reason, ...(last && { taskId: last.id }) };
+  const node = findFailingNode(view, service);
+  const where = node === undefined ? "" : `, only on node ${node}`;
+  const named = { reason: reason + where, ...(last && { taskId: last.id }) };
   const triesOtherNode = last !== undefined && isFirstRefusal(last, failed);
   return count >= countMax && isRecent && !isAlive && !triesOtherNode
     ? { state: "failed", why: { cause: "crash-loop", ...named } }
