@@ -29,6 +29,13 @@ export const siteBaselineSchema = v.object({
 });
 export type SiteBaseline = Decoded<typeof siteBaselineSchema>;
 
+const entryReportSchema = v.object({
+  recent: requestTallySchema,
+  /** Further requests would not change the picture. */
+  isEnough: flag,
+});
+export type EntryReport = Decoded<typeof entryReportSchema>;
+
 /** The site during a deployment or its automatic rollback. */
 export const siteReportSchema = v.object({
   /** Identifies the versions that served. The report says nothing about other versions. */
@@ -38,13 +45,7 @@ export const siteReportSchema = v.object({
   /** When a backend's task was last seen before it listened. */
   bootingAt: v.exactOptional(count),
   /** In the order of the baseline's entries. */
-  entries: v.array(
-    v.object({
-      recent: requestTallySchema,
-      /** Further requests would not change the picture. */
-      isEnough: flag,
-    }),
-  ),
+  entries: v.array(entryReportSchema),
   /** All requests while only the new versions ran, and those to new tasks beside old ones. */
   tried: requestTallySchema,
 });

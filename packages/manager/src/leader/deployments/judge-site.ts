@@ -1,15 +1,16 @@
 /**
  * Judges the site: each port and domain of a stack against the minutes before the deployment.
- * site-watcher.ts collects the requests.
+ * site-watcher.ts collects the requests. This only says how the site does, and not what is rolled
+ * back.
  */
-import type { SiteEntry, SiteReport, SiteResult } from "@skein/common/model/site";
-import { isTrialOpen, type RequestTally } from "@skein/common/model/trial";
+import type { EntryReport, SiteEntry, SiteReport, SiteResult } from "@skein/common/model/site";
+import { isTrialOpen } from "@skein/common/model/trial";
 import {
-  addTallies,
   FAILURES_MIN,
   failsClearlyMore,
   failsMostly,
   NO_REQUESTS,
+  sumTallies,
 } from "../orchestrator/trial-evidence.ts";
 import { getBackendPorts, isBooting } from "./backends.ts";
 import { listDependencies } from "./changes.ts";
@@ -29,10 +30,7 @@ export type SiteVerdict =
   /** The site fails nothing, although it may be down. No result if it is not watched. */
   | { readonly kind: "passed"; readonly site?: SiteResult };
 
-export interface EntryEvidence extends SiteEntry {
-  readonly recent: RequestTally;
-  readonly isEnough: boolean;
-}
+export type EntryEvidence = SiteEntry & EntryReport;
 
 /** With `isPatient`, errors count only once the newest task has had its time to warm up. */
 export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict {
@@ -42,36 +40,55 @@ export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict
   if (baseline.entries.length === 0) return { kind: "passed", site: describeSite([]) };
   if (!isStackSettled(state)) return { kind: "open", until: [] };
 
-  const report = findCurrentReport(state);
   const entries = readEntries(state);
-  const startedAt = getLastStart(state);
-  const aloneAt = hasPassedBesideOldTasks(state) ? (report?.since ?? 0) : 0;
-  const readyAt = Math.max(startedAt, aloneAt, report?.bootingAt ?? 0);
-  const warmAt = readyAt + (isPatient ? baseline.trialMs : 0);
-  const endAt = Math.max(warmAt, getLastStop(state), report?.since ?? 0) + EVIDENCE_MS_MAX;
-  const quietAt = (report?.since ?? endAt) + QUIET_MS_MAX;
   const site = describeSite(entries);
+  const { warmAt, quietAt, endAt } = planWaits(state, isPatient ? baseline.trialMs : 0);
+  const open = { kind: "open", until: [warmAt, quietAt, endAt] } as const;
 
-  const broken = entries.filter(({ wasUp, recent }) => wasUp && failsMostly(recent));
-  const entry = broken.find(({ recent, before }) => failsClearlyMore(recent, before));
-  if (entry !== undefined && now >= warmAt) {
-    const outage = findOutage(state, startedAt - baseline.trialMs);
-    if (outage) return { kind: "passed", site: { ...site, seen: `${site.seen}, and ${outage}` } };
-    return baseline.trialMs > 0 ? { kind: "failed", entry, site } : { kind: "passed", site };
+  const broken = entries.find(isClearlyBroken);
+  if (broken === undefined) {
+    const isAwaited =
+      entries.length === 0 || entries.some((row) => isUndecided(row, now < quietAt));
+    return isAwaited && now < endAt ? open : { kind: "passed", site };
   }
+  if (now < warmAt) return open;
 
-  const isAwaited = entries.some((row) => !row.isEnough && (row.isProbed || now < quietAt));
-  const isOpen = report === undefined || broken.length > 0 || isAwaited;
-  if (isOpen && now < endAt) return { kind: "open", until: [warmAt, quietAt, endAt] };
-  return { kind: "passed", site };
+  const outage = findOutage(state, getLastStart(state) - baseline.trialMs);
+  if (outage) return { kind: "passed", site: { ...site, seen: `${site.seen}, and ${outage}` } };
+  return baseline.trialMs > 0 ? { kind: "failed", entry: broken, site } : { kind: "passed", site };
+}
+
+/** When errors begin to count, and when the waits for first visitors and for any evidence end. */
+function planWaits(
+  state: DeploymentState,
+  warmUpMs: number,
+): Record<"warmAt" | "quietAt" | "endAt", number> {
+  const report = findCurrentReport(state);
+  const { since = 0, bootingAt = 0 } = report ?? {};
+  const aloneAt = hasPassedBesideOldTasks(state) ? since : 0;
+  const warmAt = Math.max(getLastStart(state), aloneAt, bootingAt) + warmUpMs;
+  const endAt = Math.max(warmAt, getLastStop(state), since) + EVIDENCE_MS_MAX;
+  return { warmAt, quietAt: (report?.since ?? endAt) + QUIET_MS_MAX, endAt };
+}
+
+function isBroken({ wasUp, recent }: EntryEvidence): boolean {
+  return wasUp && failsMostly(recent);
+}
+
+function isClearlyBroken(entry: EntryEvidence): boolean {
+  return isBroken(entry) && failsClearlyMore(entry.recent, entry.before);
+}
+
+function isUndecided(entry: EntryEvidence, mayGetVisitors: boolean): boolean {
+  if (isBroken(entry)) return true;
+  return !entry.isEnough && (entry.isProbed || mayGetVisitors);
 }
 
 /** The stored report, if it is about the versions that run now. */
 function findCurrentReport(state: DeploymentState): SiteReport | undefined {
   const { site } = state.deployment.observed ?? {};
-  const isCurrent =
-    site?.stamp === getVersionStamp(state) && site.since >= (state.leaderSince ?? 0);
-  return isCurrent ? site : undefined;
+  if (site?.stamp !== getVersionStamp(state)) return undefined;
+  return site.since >= (state.leaderSince ?? 0) ? site : undefined;
 }
 
 /** Empty until there is a report about the versions that run now. */
@@ -93,11 +110,12 @@ export function isSiteDown(state: DeploymentState): boolean | undefined {
   if (wasSiteDown(state)) return false;
 
   const entries = readEntries(state).filter(({ wasUp }) => wasUp);
-  const failing = entries.filter(({ recent }) => failsMostly(recent));
-  if (failing.some(({ recent }) => recent.failures >= FAILURES_MIN)) return !mayWarmUp(state);
-
-  const isKnown = entries.every(({ isEnough, recent }) => isEnough || recent.requests > 0);
-  return entries.length > 0 && failing.length === 0 && isKnown ? false : undefined;
+  const broken = entries.filter(isBroken);
+  if (broken.some(({ recent }) => recent.failures >= FAILURES_MIN)) return !mayWarmUp(state);
+  if (entries.length === 0 || broken.length > 0) return undefined;
+  return entries.every(({ isEnough, recent }) => isEnough || recent.requests > 0)
+    ? false
+    : undefined;
 }
 
 /** True if a sound service that is still on trial may explain the errors. Its trial will tell. */
@@ -114,7 +132,7 @@ function mayWarmUp(state: DeploymentState): boolean {
   );
 }
 
-/** Then the errors at the trial's end hit both versions, and the new one gets a time of its own. */
+/** True if every trial ran beside old tasks. The warm-up then restarts once those have ended. */
 function hasPassedBesideOldTasks(state: DeploymentState): boolean {
   const trials = listAnsweringServices(state).map(({ service }) => service.trial);
   return trials.length > 0 && trials.every((trial) => trial?.evidence?.old.requests);
@@ -126,20 +144,16 @@ function listAnsweringServices(state: DeploymentState): readonly ServiceProgress
   const names = (deployment.baseline?.entries ?? [])
     .flatMap((entry) => listEntryOwners(view, stack, entry))
     .flatMap(({ spec }) => [spec.name, ...listDependencies(spec)]);
-  return services.filter(
-    (row) =>
-      row.service.job === undefined &&
-      (names.includes(row.change.name) || getBackendPorts(state, row).length > 0),
-  );
+  return services
+    .filter(({ service }) => service.job === undefined)
+    .filter((row) => names.includes(row.change.name) || getBackendPorts(state, row).length > 0);
 }
 
 function describeSite(entries: readonly EntryEvidence[]): SiteResult {
   const failing = entries.find(({ recent }) => failsMostly(recent));
   if (failing !== undefined) return { state: "fails", seen: describeEntry(failing) };
 
-  const { requests, failures } = entries
-    .map(({ recent }) => recent)
-    .reduce(addTallies, NO_REQUESTS);
+  const { requests, failures } = sumTallies(entries.map(({ recent }) => recent));
   if (requests === 0) return { state: "unseen", seen: "no HTTP responses to judge" };
   return { state: "answers", seen: `${failures} of the last ${requests} requests failed` };
 }

@@ -1,4 +1,7 @@
-/** The ports and domains of a stack: who serves them, and how they did before a deployment. */
+/**
+ * An entry of the site is a published port or a domain. This file says who serves each, and
+ * measures its baseline: how it did before the deployment.
+ */
 import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
 import type { NodeId } from "@skein/common/ids";
 import { HTTPS_PORT } from "@skein/common/model/domain";
@@ -7,18 +10,17 @@ import type { SiteEntry } from "@skein/common/model/site";
 import { listKnownHttpEntries } from "@skein/common/model/site-entries";
 import { STACK_LABEL, type Stack } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
-import type { RequestTally } from "@skein/common/model/trial";
 import { SITE_ENTRIES_MAX } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listActiveServices } from "../orchestrator/slot-state.ts";
-import { addTallies, failsMostly, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
+import { addTallies, failsMostly, sumTallies } from "../orchestrator/trial-evidence.ts";
 import { isScaledToZero } from "./changes.ts";
 import { listServingTasks } from "./versions.ts";
 
 /** With this many successes before, eight failures in a row are no chance. */
 const BASELINE_REQUESTS_MIN = 5;
 
-export type EntryAddress = Pick<SiteEntry, "port" | "host">;
+type EntryAddress = Pick<SiteEntry, "port" | "host">;
 type StackName = Pick<Stack, "name">;
 
 export interface ProbeOrder {
@@ -32,7 +34,7 @@ export function formatEntry({ port, host }: EntryAddress): string {
   return port === HTTPS_PORT ? host : `${host}:${port}`;
 }
 
-export function isSameEntry(a: EntryAddress, b: EntryAddress): boolean {
+function isSameEntry(a: EntryAddress, b: EntryAddress): boolean {
   return a.port === b.port && a.host === b.host;
 }
 
@@ -55,19 +57,24 @@ export function listEntryOwners(
   );
 }
 
-export function selectEntryCounts(
+export function selectEntryCounts<Row extends EntryCounts>(
   owners: readonly Service[],
   entry: EntryAddress,
-  counts: readonly EntryCounts[],
-): readonly EntryCounts[] {
+  counts: readonly Row[],
+): readonly Row[] {
   const names = new Set(owners.map(({ spec }) => spec.name));
   return counts.filter((row) => names.has(row.service) && isSameEntry(row, entry));
 }
 
-/** Undefined for a wildcard, which no request can name. */
-export function buildProbeOrder(task: Task, { port, host }: EntryAddress): ProbeOrder | undefined {
-  if (task.nodeId === undefined || host?.startsWith("*")) return undefined;
-  return { nodeId: task.nodeId, probe: { taskId: task.id, port, ...(host && { host }) } };
+/** Empty for a wildcard, which no request can name. */
+export function buildProbeOrders(
+  { id: taskId, nodeId }: Task,
+  { port, host }: EntryAddress,
+  count: number,
+): readonly ProbeOrder[] {
+  if (nodeId === undefined || host?.startsWith("*")) return [];
+  const probe = { taskId, port, ...(host && { host }) };
+  return Array.from({ length: count }, () => ({ nodeId, probe }));
 }
 
 /** The entries that are known to speak HTTP, with their visitors. `counts` has all nodes' rows. */
@@ -82,12 +89,12 @@ export function listSiteEntries(
   const all = [...services.flatMap(listKnownHttpEntries), ...seen];
   const addresses = new Map(all.map((entry) => [formatEntry(entry), entry]));
 
-  const entries = [...addresses.values()].map(({ port, host }): SiteEntry => {
-    const rows = seen.filter((row) => row.port === port && row.host === host);
-    const sum = (key: "minutes" | "seconds"): RequestTally =>
-      rows.map((row) => row[key]).reduce(addTallies, NO_REQUESTS);
-    const before = sum("minutes");
-    const wasUp = before.failures * 2 < before.requests && !failsMostly(sum("seconds"));
+  const entries = [...addresses.values()].map((entry): SiteEntry => {
+    const { port, host } = entry;
+    const rows = seen.filter((row) => isSameEntry(row, entry));
+    const before = sumTallies(rows.map(({ minutes }) => minutes));
+    const lately = sumTallies(rows.map(({ seconds }) => seconds));
+    const wasUp = before.failures * 2 < before.requests && !failsMostly(lately);
     const hasLongPolls = rows.some(({ stalled }) => stalled > 0);
     return { port, ...(host && { host }), before, wasUp, isProbed: false, hasLongPolls };
   });
@@ -103,11 +110,9 @@ export function planBaselineProbes(
   entry: SiteEntry,
 ): readonly ProbeOrder[] {
   const count = Math.max(1, BASELINE_REQUESTS_MIN - entry.before.requests + entry.before.failures);
-  return listEntryOwners(view, stack, entry).flatMap((service) => {
-    const [task] = listServingTasks(view, service);
-    const order = task && buildProbeOrder(task, entry);
-    return order ? Array.from({ length: count }, () => order) : [];
-  });
+  return listEntryOwners(view, stack, entry)
+    .flatMap((service) => listServingTasks(view, service).slice(0, 1))
+    .flatMap((task) => buildProbeOrders(task, entry, count));
 }
 
 /** Probes of a `/` that does not succeed say nothing about the other pages. */

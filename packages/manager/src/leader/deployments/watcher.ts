@@ -4,7 +4,7 @@
  */
 import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
 import type { Service } from "@skein/common/model/service";
-import type { SiteReport } from "@skein/common/model/site";
+import type { EntryReport, SiteReport } from "@skein/common/model/site";
 import {
   getStepIndex,
   isSupervised,
@@ -15,7 +15,7 @@ import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { type Counters, needsEvidence, TrialCounter } from "../orchestrator/trial-counter.ts";
-import { failsMostly } from "../orchestrator/trial-evidence.ts";
+import { failsMostly, tallyProbe } from "../orchestrator/trial-evidence.ts";
 import { type DeploymentState, type ObserverContext, observeDeployment } from "./observe.ts";
 import { listUncheckedServices } from "./obstacles.ts";
 import { type SiteProbeOrder, SiteWatcher } from "./site-watcher.ts";
@@ -62,13 +62,10 @@ export class DeploymentWatcher {
   readonly #trials = new TrialCounter();
   /** By stack id. */
   #watches = new Map<string, Watch>();
-  /** The trials count probes as the requests of one more node. By task id. */
-  readonly #probes = new Map<string, Counters>();
 
   poll(context: ObserverContext, counts: NodeCounts): WatchEffects {
     const { view, now } = context;
-    const tasks = new Map([...counts.tasks, ["", [...this.#probes.values()]]]);
-    const commands = [...this.#trials.count(view, now, tasks)];
+    const commands = [...this.#trials.count(view, now, counts.tasks)];
     const effects: WatchEffects = { commands, probes: [], volumeChecks: [] };
 
     const earlier = this.#watches;
@@ -98,35 +95,36 @@ export class DeploymentWatcher {
     for (const order of probes) {
       const done = (outcome: ProbeOutcome): void => {
         order.done(outcome);
-        this.#countProbe(order.probe.taskId, outcome);
+        this.#trials.addProbe(order.probe.taskId, tallyProbe(outcome));
       };
       effects.probes.push({ ...order, done });
     }
 
-    const stored = state.deployment.observed?.site;
-    const isDue = state.now >= watch.reportAt || mayChangeVerdict(report, stored);
-    if (!isDue || report.entries.length === 0 || isDeepEqual(report, stored)) return;
+    if (!needsReport(state, watch, report)) return;
     watch.reportAt = state.now + REPORT_MS;
     effects.commands.push(buildReport(state, { site: report }));
   }
-
-  #countProbe(task: string, outcome: ProbeOutcome): void {
-    if (outcome === "unknown") return;
-    const { answered = 0, failed = 0 } = this.#probes.get(task) ?? {};
-    const counts = { answered, failed };
-    counts[outcome] += 1;
-    const requests = counts.answered + counts.failed;
-    this.#probes.set(task, { task, ...counts, requests, errors: counts.failed });
-  }
 }
 
-function mayChangeVerdict(report: SiteReport, stored: SiteReport | undefined): boolean {
+function needsReport(
+  { now, deployment }: DeploymentState,
+  watch: Watch,
+  report: SiteReport,
+): boolean {
+  const stored = deployment.observed?.site;
+  if (report.entries.length === 0 || isDeepEqual(report, stored)) return false;
   if (report.stamp !== stored?.stamp || report.since !== stored.since) return true;
-  return report.entries.some(({ recent, isEnough }, at) => {
-    const old = stored.entries[at];
-    const isFirst = old?.recent.requests === 0 && recent.requests > 0;
-    return isFirst || isEnough !== old?.isEnough || failsMostly(recent) || failsMostly(old.recent);
-  });
+  if (now >= watch.reportAt) return true;
+  return report.entries.some((entry, at) => mayChangeVerdict(entry, stored.entries[at]));
+}
+
+function mayChangeVerdict(
+  { recent, isEnough }: EntryReport,
+  old: EntryReport | undefined,
+): boolean {
+  if (isEnough !== old?.isEnough) return true;
+  if (old.recent.requests === 0) return recent.requests > 0;
+  return failsMostly(recent) || failsMostly(old.recent);
 }
 
 function checkVolumes(state: DeploymentState, watch: Watch, effects: WatchEffects): void {

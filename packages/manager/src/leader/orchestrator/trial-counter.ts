@@ -3,7 +3,6 @@
  * long as one leader polls the nodes. The update supervisor judges the stored evidence.
  */
 import type { Service } from "@skein/common/model/service";
-import type { Task } from "@skein/common/model/task";
 import type { TaskTraffic } from "@skein/common/model/traffic";
 import {
   isTrialOpen,
@@ -15,9 +14,10 @@ import type { StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
-import { isServingOrBusy, isTaskLive, isTaskWanted } from "./slot-state.ts";
+import { listServingTasks } from "../deployments/versions.ts";
+import { CounterGrowth, type Growth } from "./counter-growth.ts";
 import { isOnTrial } from "./trial.ts";
-import { addTallies, isClearlyWorse, NO_EVIDENCE } from "./trial-evidence.ts";
+import { isClearlyWorse, NO_EVIDENCE, sumTallies } from "./trial-evidence.ts";
 
 /** The pause between two polls of the nodes. */
 export const TRIAL_POLL_MS = 500;
@@ -25,8 +25,7 @@ export const TRIAL_POLL_MS = 500;
 const REPORTS_MAX = 20;
 
 export type Counters = Partial<TaskTraffic> & Pick<TaskTraffic, "task">;
-/** By task id. */
-type Tallies = Map<string, RequestTally>;
+type TaskGrowth = Growth & Pick<Counters, "task">;
 
 interface Counted {
   readonly since: number;
@@ -43,9 +42,14 @@ export function needsEvidence(service: Service): service is Service & { readonly
 }
 
 export class TrialCounter {
-  /** The last counters, by node id and task id. */
-  readonly #last = new Map<string, ReadonlyMap<string, Counters>>();
+  readonly #growth = new CounterGrowth<Counters>(({ task }) => task);
   readonly #services = new Map<string, Counted>();
+  /** The probes that have ended since the last poll. */
+  #probes: TaskGrowth[] = [];
+
+  addProbe(task: string, tally: RequestTally): void {
+    this.#probes.push({ task, tally, responses: tally });
+  }
 
   /** `nodes` has the counters of each node that responded, by its id. */
   count(
@@ -53,7 +57,14 @@ export class TrialCounter {
     now: StoreTime,
     nodes: ReadonlyMap<string, readonly Counters[]>,
   ): readonly Command[] {
-    const { finished, stalled, responses } = this.#readChanges(nodes);
+    const grown = this.#growth.read(nodes);
+    const finished = [...grown, ...this.#probes];
+    this.#probes = [];
+    const stalled = grown.map(({ task, stalled: count = 0 }) => {
+      const tally = { requests: count, failures: count };
+      return { task, tally, responses: tally };
+    });
+
     const commands: Command[] = [];
     for (const service of view.services.list().filter(needsEvidence)) {
       const { since, durationMs, evidence: stored = NO_EVIDENCE } = service.trial;
@@ -63,11 +74,8 @@ export class TrialCounter {
       this.#services.set(service.id, counted);
 
       // A stalled request may still be answered, so it counts only while it waits.
-      counted.finished = addEvidence(view, service, counted.finished, {
-        tallies: finished,
-        responses,
-      });
-      const all = addEvidence(view, service, counted.finished, { tallies: stalled });
+      counted.finished = addEvidence(view, service, counted.finished, finished);
+      const all = addEvidence(view, service, counted.finished, stalled);
       if (all.new.requests === 0) counted.headStart = counted.finished.old;
       const evidence = { ...all, old: withoutHeadStart(all.old, counted.headStart) };
 
@@ -78,34 +86,6 @@ export class TrialCounter {
     }
     return commands;
   }
-
-  #readChanges(
-    nodes: ReadonlyMap<string, readonly Counters[]>,
-  ): Record<"finished" | "stalled" | "responses", Tallies> {
-    const finished: Tallies = new Map();
-    const stalled: Tallies = new Map();
-    const responses: Tallies = new Map();
-    for (const [node, rows] of nodes) {
-      const last = this.#last.get(node);
-      this.#last.set(node, new Map(rows.map((row) => [row.task, row])));
-      if (last === undefined) continue;
-
-      for (const row of rows) {
-        // Counters start again when a worker restarts.
-        const grown = (key: "answered" | "failed" | "requests" | "errors"): number =>
-          Math.max(0, (row[key] ?? 0) - (last.get(row.task)?.[key] ?? 0));
-        addTo(finished, row.task, grown("answered"), grown("failed"));
-        addTo(
-          responses,
-          row.task,
-          Math.max(0, grown("requests") - grown("errors")),
-          grown("errors"),
-        );
-        addTo(stalled, row.task, 0, row.stalled ?? 0);
-      }
-    }
-    return { finished, stalled, responses };
-  }
 }
 
 /** If an outage begins while a new task warms up, only the old tasks have seen better times. */
@@ -114,34 +94,22 @@ function withoutHeadStart(old: RequestTally, headStart = NO_EVIDENCE.old): Reque
   return failures > 0 ? { requests: old.requests - headStart.requests, failures } : old;
 }
 
-function addTo(tallies: Tallies, task: string, answered: number, failures: number): void {
-  const tally = { requests: answered + failures, failures };
-  tallies.set(task, addTallies(tallies.get(task) ?? NO_EVIDENCE.new, tally));
-}
-
-/**
- * The versions are compared only over the time in which both serve. Otherwise the plain count of
- * `responses` is reported, which includes a client's retries.
- */
+/** The versions are compared only over the time in which both serve. */
 function addEvidence(
   view: ClusterView,
   service: Service,
   before: TrialEvidence,
-  { tallies, responses = tallies }: { readonly tallies: Tallies; readonly responses?: Tallies },
+  rows: readonly TaskGrowth[],
 ): TrialEvidence {
-  // Blue-green gives the traffic to one version only.
-  const hasTraffic = ({ taskIndex }: Task): boolean =>
-    taskIndex === (service.traffic?.taskIndex ?? taskIndex);
-  const serving = view
-    .tasksOfService(service.id)
-    .filter((task) => isTaskWanted(task) && isServingOrBusy(task))
-    .filter((task) => isTaskLive(view, task) && hasTraffic(task));
-  const next = serving.filter((task) => isOnTrial(service, task));
-  const old = serving.filter((task) => !isOnTrial(service, task));
-  const add = (tally: RequestTally, tasks: readonly Task[], from = tallies): RequestTally =>
-    tasks.flatMap(({ id }) => from.get(id) ?? []).reduce(addTallies, tally);
+  const serving = listServingTasks(view, service);
+  const next = new Set<string>(
+    serving.filter((task) => isOnTrial(service, task)).map(({ id }) => id),
+  );
+  const old = new Set<string>(serving.map(({ id }) => id).filter((id) => !next.has(id)));
+  const add = (tally: RequestTally, tasks: ReadonlySet<string>, kind: keyof Growth): RequestTally =>
+    sumTallies([tally, ...rows.filter(({ task }) => tasks.has(task)).map((row) => row[kind])]);
 
-  if (next.length === 0) return before;
-  if (old.length === 0) return { ...before, alone: add(before.alone, next, responses) };
-  return { ...before, new: add(before.new, next), old: add(before.old, old) };
+  if (next.size === 0) return before;
+  if (old.size === 0) return { ...before, alone: add(before.alone, next, "responses") };
+  return { ...before, new: add(before.new, next, "tally"), old: add(before.old, old, "tally") };
 }

@@ -1,4 +1,5 @@
 /** Judges the requests of a trial, and puts them into words. */
+import type { ProbeOutcome } from "@skein/common/api/site";
 import type { RequestTally, TrialEvidence } from "@skein/common/model/trial";
 
 export const FAILURES_MIN = 3;
@@ -81,4 +82,12 @@ export function describeEvidence(evidence: TrialEvidence = NO_EVIDENCE): string 
 
 export function addTallies(a: RequestTally, b: RequestTally): RequestTally {
   return { requests: a.requests + b.requests, failures: a.failures + b.failures };
+}
+
+export function sumTallies(tallies: readonly RequestTally[]): RequestTally {
+  return tallies.reduce(addTallies, NO_REQUESTS);
+}
+
+export function tallyProbe(outcome: ProbeOutcome): RequestTally {
+  return { requests: Number(outcome !== "unknown"), failures: Number(outcome === "failed") };
 }
