@@ -8,7 +8,7 @@ export type Instant = Brand<number, "Instant">;
  * (docs/internals/store.md).
  */
 export type StoreTime = Brand<number, "StoreTime">;
-/** Milliseconds since 1970: for display, certificates and cron alone; never decides anything. */
+/** Milliseconds since 1970: for display, certificates and schedules. See `isAhead`. */
 export type WallTime = Brand<number, "WallTime">;
 
 export const instant = (milliseconds: number): Instant => milliseconds as Instant;
@@ -23,6 +23,23 @@ export function later(from: Instant, milliseconds: number): Instant {
 }
 export function addStoreTime(from: StoreTime, milliseconds: number): StoreTime {
   return storeTime(from + milliseconds);
+}
+
+/** 1 January 2025. A clock that shows an earlier time has not been set. */
+export const WALL_TIME_MIN = 1_735_689_600_000;
+export const CLOCK_ERROR_MS = 3_600_000;
+
+/**
+ * True if a stored wall time is more than an hour ahead, so one of the two clocks was wrong. Such a
+ * time blocks nothing, and causes no deletion. A short wait may pass a smaller margin.
+ */
+export function isAhead(stored: number, wall: number, marginMs = CLOCK_ERROR_MS): boolean {
+  return stored - wall > Math.min(marginMs, CLOCK_ERROR_MS);
+}
+
+/** What is left of a wait that began at a stored wall time. */
+export function getRemainingMs(since: number, waitMs: number, wall: number): number {
+  return isAhead(since, wall, waitMs) ? 0 : Math.max(0, since + waitMs - wall);
 }
 
 /** The earlier of two optional deadlines. */

@@ -141,6 +141,8 @@ export const FEATURES = {
   shownVolumeLabels: 18,
   /** The notices `log-end` and `rival`. An older manager would log them as malformed. */
   recoveryNotices: 18,
+  /** A job's `gaps` and `resumedAt`, and a removed node's `storeUntil`. */
+  wrongClocks: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

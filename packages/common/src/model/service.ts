@@ -257,9 +257,13 @@ export const jobStatusSchema = v.object({
   startedAt: v.exactOptional(count),
   /** Wall time of the newest scheduled run that was handled, so that none is handled twice. */
   scheduledFor: v.exactOptional(count),
+  /** Ranges of earlier times that were not handled, the last used first (store/job-times.ts). */
+  gaps: v.exactOptional(v.array(v.object({ from: count, to: count }))),
+  /** How far the schedule has come since the clock went back, until it passes `scheduledFor`. */
+  resumedAt: v.exactOptional(count),
   /** Wall time of the last success before the current run. Since command version 6. */
   succeededAt: v.exactOptional(count),
-  /** Why the run at `scheduledFor` was skipped. */
+  /** Why the last scheduled run was skipped. */
   skipped: v.exactOptional(shortText),
   /** A rollback restored the spec without running it. The job starts no task until its next run. */
   restored: v.exactOptional(v.literal(true)),

@@ -47,5 +47,10 @@ export const trustSchema = v.object({
 export type ClusterTrust = Decoded<typeof trustSchema>;
 
 /** A removed node. Its certificate is refused, and expires by `until` at the latest. */
-export const removedNodeSchema = v.object({ nodeId: id<NodeId>(), until: count });
+export const removedNodeSchema = v.object({
+  nodeId: id<NodeId>(),
+  until: count,
+  /** The same in store time, so that a clock that is ahead drops no entry. */
+  storeUntil: v.exactOptional(count),
+});
 export type RemovedNode = Decoded<typeof removedNodeSchema>;

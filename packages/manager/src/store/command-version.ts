@@ -132,6 +132,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["deploymentOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
   ["lostWrites", usesLostWrites],
+  ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
   ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],
   ["eviction", (command) => command.kind === "change-images" && "isTransient" in command.change],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],

@@ -219,8 +219,8 @@ const simpleCommandSchema = variant("kind", [
   v.object({ kind: v.literal("release-service"), serviceId: id<ServiceId>(), index: count }),
   v.object({ kind: v.literal("remove-service"), serviceId: id<ServiceId>() }),
   /**
-   * A scheduled job is due. A no-op unless the time is later than all times handled before, so each
-   * scheduled time starts one run even if the leader changes.
+   * A scheduled job is due. A no-op unless the time is open (job-times.ts), so each scheduled time
+   * starts one run even if the leader changes.
    */
   v.object({
     kind: v.literal("run-job"),
@@ -229,6 +229,8 @@ const simpleCommandSchema = variant("kind", [
     scheduledFor: count,
     /** If present, the time is marked as handled and nothing runs. The text is the reason. */
     skipped: v.exactOptional(shortText),
+    /** The clock went back. Nothing runs, and the schedule resumes after that time. */
+    isSetBack: v.exactOptional(v.literal(true)),
   }),
   /** Sent by the reaper when a removed service has no tasks left. */
   v.object({ kind: v.literal("forget-service"), serviceId: id<ServiceId>() }),

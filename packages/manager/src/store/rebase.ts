@@ -29,6 +29,7 @@ import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
+import { isJobTimeOpen, passJobTime } from "./job-times.ts";
 import { rebaseCopies, withCopyLabels } from "./rebase-copies.ts";
 import { EARLIER_CLUSTERS_MAX, rebaseSets, type SetRebaseContext } from "./rebase-sets.ts";
 import type { SnapshotPart, SnapshotRows } from "./snapshot.ts";
@@ -253,10 +254,13 @@ function skipMissedRun(service: Service, wall: number): Service {
   const { job, spec } = service;
   const times = parseCron(getJobSchedule(spec.mode)?.cron ?? "");
   const scheduledFor = times.ok ? (lastCronTime(times.value, wall) ?? 0) : 0;
-  if (job === undefined || scheduledFor <= (job.scheduledFor ?? 0)) return service;
+  if (job === undefined || !isJobTimeOpen(service, scheduledFor)) return service;
 
   const skipped = "it was due before the cluster was restored";
-  return { ...service, job: { ...job, scheduledFor, skipped } };
+  // Only a job with these fields is known to be in a cluster that has them.
+  const hasGaps = job.gaps !== undefined || job.resumedAt !== undefined;
+  const passed = hasGaps ? passJobTime(service, job, scheduledFor, true) : { ...job, scheduledFor };
+  return { ...service, job: { ...passed, skipped } };
 }
 
 /** Clears `servesUntil`, because the old task that was still serving is gone. */

@@ -1,4 +1,5 @@
 /** Converts changes of the store to Docker's events. */
+
 import { buildContainerEvents } from "@skein/common/api/container-events";
 import type { ApiEvent } from "@skein/common/api/engine-event";
 import { formatWallTime } from "@skein/common/api/time";
@@ -15,6 +16,7 @@ import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
 import { listEndedProtections } from "../../leader/deployments/protections.ts";
 import { isDeepEqual } from "../../store/compare.ts";
+import { getJobPosition } from "../../store/job-times.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { RowChange } from "../../store/view.ts";
 import { taskToContainer } from "../tasks.ts";
@@ -174,9 +176,10 @@ function describeRun({ job }: Service, before: Service | undefined): Record<stri
   // A new schedule starts at its creation time, which is not a run.
   if (previous === undefined || job?.scheduledFor === undefined) return {};
   const isNew = job.startedAt !== previous.startedAt || job.skipped !== undefined;
-  if (!isNew || job.scheduledFor === previous.scheduledFor) return {};
+  const time = getJobPosition(job);
+  if (!isNew || time <= getJobPosition(previous)) return {};
   const reason = job.skipped === undefined ? "scheduled run" : `skipped: ${job.skipped}`;
-  return { "scheduled.new": formatWallTime(job.scheduledFor), reason };
+  return { "scheduled.new": formatWallTime(time), reason };
 }
 
 function replicas(service: Service | undefined): number | undefined {

@@ -7,7 +7,7 @@
 import { type Checked, notFound } from "@skein/common/api/api-error";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import { nextCronTime, parseCron } from "@skein/common/cron";
+import { parseCron } from "@skein/common/cron";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { isNodeReserved } from "@skein/common/model/node";
@@ -28,6 +28,7 @@ import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
+import { findNextJobTime } from "../../store/job-times.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDrainingTask } from "../drain/tasks.ts";
@@ -314,12 +315,13 @@ function describeDraining(view: ClusterView, task: Task, now: StoreTime): string
 }
 
 /** When a scheduled job ran, and when it runs next. */
-function explainSchedule({ spec, job }: Service, wall: number): readonly string[] {
+function explainSchedule(service: Service, wall: number): readonly string[] {
+  const { spec, job } = service;
   const schedule = getJobSchedule(spec.mode);
   const times = schedule === undefined ? undefined : parseCron(schedule.cron);
   if (schedule === undefined || times?.ok !== true) return [];
   if (isJobPaused(spec.mode)) return [`it is paused; to resume it: skein scale ${spec.name}=1`];
-  const next = nextCronTime(times.value, Math.max(wall, job?.scheduledFor ?? 0));
+  const next = findNextJobTime(service, times.value, wall);
   const { startedAt, skipped } = job ?? {};
   return [
     ...(next === undefined

@@ -1,10 +1,12 @@
 /** A job's latest run and its next one, for `status` and `explain`. */
+
 import type { JobSummary } from "@skein/common/api/job-summary";
 import { formatWallTime } from "@skein/common/api/time";
-import { nextCronTime, parseCron } from "@skein/common/cron";
+import { parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
+import { findNextJobTime } from "../../store/job-times.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** Returns no field for a service that is not a job. */
@@ -21,9 +23,7 @@ export function describeJob(
   const at = times.reduce((last, time) => Math.max(last, time), job.startedAt ?? 0);
   const cron = isJobPaused(spec.mode) ? undefined : getJobSchedule(spec.mode)?.cron;
   const schedule = cron === undefined ? undefined : parseCron(cron);
-  const next = schedule?.ok
-    ? nextCronTime(schedule.value, Math.max(wall, job.scheduledFor ?? 0))
-    : undefined;
+  const next = schedule?.ok ? findNextJobTime(service, schedule.value, wall) : undefined;
   return {
     job: {
       ...run,

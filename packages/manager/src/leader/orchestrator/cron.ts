@@ -1,20 +1,21 @@
 /**
- * Runs jobs on their schedule. This is the only decider that reads wall time. The last handled time
- * is stored (`job.scheduledFor`), so no job runs twice after a leader change or after the clock is
- * set back.
+ * Runs jobs on their schedule, by the leader's wall clock. The handled times are stored
+ * (store/job-times.ts), so no job runs twice after a leader change or after the clock is set back.
  *
  * Invariants:
- *   K1. A scheduled time starts at most one run, because the store accepts only later times.
+ *   K1. A scheduled time starts at most one run, because the store accepts only open times.
  *   K2. If several times were missed (no leader, a clock set forward), only the newest can run. A
  *       time older than `CRON_LATE_MS_MAX` runs only under `missed: latest`.
  */
 
 import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "@skein/common/cron";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
-import { addStoreTime, type StoreTime } from "@skein/common/time";
+import { addStoreTime, isAhead, type StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
+import { getJobPosition, isJobTimeOpen } from "../../store/job-times.ts";
 import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import { isJobSlotActive } from "./job.ts";
 import { earlierDeadline, listActiveServices, listSlotStates } from "./slot-state.ts";
@@ -46,25 +47,33 @@ function dueRun(
   service: Service,
   times: CronSchedule,
 ): Command | undefined {
-  const scheduledFor = lastCronTime(times, context.wall);
-  if (scheduledFor === undefined || scheduledFor <= (service.job?.scheduledFor ?? 0)) {
-    return undefined;
-  }
+  const { view, wall } = context;
   const { id: serviceId } = service;
-  const skipped = whySkipped(context, service, scheduledFor);
+  if (isAhead(getJobPosition(service.job), wall) && hasFeature(view.cluster, "wrongClocks")) {
+    // The poll may have noticed the correction only after the next scheduled time.
+    const scheduledFor = Math.max(0, wall - CRON_LATE_MS_MAX);
+    return { kind: "run-job", serviceId, scheduledFor, isSetBack: true };
+  }
+
+  const scheduledFor = lastCronTime(times, wall);
+  if (scheduledFor === undefined || !isJobTimeOpen(service, scheduledFor)) return undefined;
+  // A clock that was behind returns to the last time before the job, which it has not missed.
+  const isLate = wall - scheduledFor > CRON_LATE_MS_MAX;
+  if (isLate && scheduledFor === lastCronTime(times, service.createdAt)) return undefined;
+  const skipped = whySkipped(context, service, isLate);
   const due = { kind: "run-job", serviceId, scheduledFor } as const;
   return skipped === undefined ? due : { ...due, skipped };
 }
 
 function whySkipped(
-  { view, wall }: ControllerContext,
+  { view }: ControllerContext,
   service: Service,
-  scheduledFor: number,
+  isLate: boolean,
 ): string | undefined {
   if (isRehearsal(view)) return REHEARSAL_REASON;
   if (isJobPaused(service.spec.mode)) return "the job was scaled to 0";
   const schedule = getJobSchedule(service.spec.mode);
-  if (schedule?.missed === "skip" && wall - scheduledFor > CRON_LATE_MS_MAX) return "missed";
+  if (schedule?.missed === "skip" && isLate) return "missed";
   if (schedule?.overlap !== "skip" || service.job?.startedAt === undefined) return undefined;
   const busy = listSlotStates(view, service).some((state) => isJobSlotActive(view, state));
   return busy ? "the previous run is still active" : undefined;

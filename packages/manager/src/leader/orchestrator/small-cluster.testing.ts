@@ -77,7 +77,7 @@ export class SmallCluster {
   try(command: Command): Result<CommandResult, CommandError> {
     this.#index += 1;
     const envelope = {
-      version: this.#version,
+      version: Math.max(this.#version, this.view.cluster?.clusterVersion ?? 0),
       time: this.now,
       wall: this.wallAhead + this.now,
       command,

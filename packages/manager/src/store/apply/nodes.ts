@@ -1,7 +1,7 @@
 /** Commands that admit, change and remove nodes, and register their manager processes. */
 import { compareIds, type NodeId } from "@skein/common/ids";
 import type { Cluster } from "@skein/common/model/cluster";
-import { hasFeature } from "@skein/common/model/features";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import type {
   Availability,
   Node,
@@ -261,7 +261,11 @@ function addRemovedNode(
   trust: ClusterTrust,
   { nodeId, ctx }: { readonly nodeId: NodeId; readonly ctx: ApplyContext },
 ): readonly RemovedNode[] {
-  const until = ctx.wall + trust.longestLifeMs + REMOVED_NODE_MARGIN_MS;
-  const unexpired = (cluster.removed ?? []).filter((removed) => removed.until > ctx.wall);
-  return [...unexpired, { nodeId, until }].toSorted((a, b) => compareIds(a.nodeId, b.nodeId));
+  const keepMs = trust.longestLifeMs + REMOVED_NODE_MARGIN_MS;
+  const stored = ctx.commandVersion >= FEATURES.wrongClocks && { storeUntil: ctx.time + keepMs };
+  const unexpired = (cluster.removed ?? []).filter(
+    ({ until, storeUntil = 0 }) => until > ctx.wall || storeUntil > ctx.time,
+  );
+  const added = { nodeId, until: ctx.wall + keepMs, ...stored };
+  return [...unexpired, added].toSorted((a, b) => compareIds(a.nodeId, b.nodeId));
 }

@@ -1,12 +1,13 @@
 /** Commands that create, update and remove services, and start runs of jobs. */
 
-import { hasFeature } from "@skein/common/model/features";
+import { FEATURES, hasFeature } from "@skein/common/model/features";
 import type { JobStatus, Service, UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { slotKey } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { isTrialOpen } from "@skein/common/model/trial";
+import { isAhead } from "@skein/common/time";
 import { checkBundleExists, listBundleUsers, listServiceBundles } from "../bundle-uses.ts";
 import type { CommandOf } from "../command.ts";
 import { isSpecVersionCurrent } from "../compare.ts";
@@ -22,6 +23,7 @@ import {
 import { checkImageExists } from "../image-uses.ts";
 import { withIngressAddress } from "../ingress-address.ts";
 import { recordJobSuccess } from "../job-success.ts";
+import { getJobPosition, isJobTimeOpen, passJobTime } from "../job-times.ts";
 import { assignPorts, checkAwaitedPorts } from "../ports.ts";
 import { assignVips, changeServiceSpec, rollBackService } from "../service-writes.ts";
 import { advanceDesiredState, deleteTask, reassignAddress } from "../task-writes.ts";
@@ -196,18 +198,24 @@ export const applyRunJob: CommandHandler<"run-job"> = (draft, command) => {
   const { serviceId, scheduledFor, skipped } = command;
   const service = draft.view.services.get(serviceId);
   const job = service?.job;
+  const pass = (row: Service, status: JobStatus): JobStatus =>
+    draft.ctx.commandVersion < FEATURES.wrongClocks
+      ? { ...status, scheduledFor }
+      : passJobTime(row, status, scheduledFor, skipped === undefined);
   if (service === undefined || job === undefined || service.removed === true) {
     draft.skip(serviceId, "service is gone");
   } else if (getJobSchedule(service.spec.mode) === undefined) {
     draft.skip(serviceId, "service has no schedule");
-  } else if (scheduledFor <= (job.scheduledFor ?? 0)) {
+  } else if (command.isSetBack && isAhead(getJobPosition(job), scheduledFor)) {
+    draft.services.put({ ...service, job: { ...job, resumedAt: scheduledFor } });
+  } else if (command.isSetBack || !isJobTimeOpen(service, scheduledFor)) {
     draft.skip(serviceId, "that time was dealt with");
   } else if (skipped !== undefined) {
-    draft.services.put({ ...service, job: { ...job, scheduledFor, skipped } });
+    draft.services.put({ ...service, job: { ...pass(service, job), skipped } });
   } else {
-    const { skipped: _skipped, restored: _restored, ...rest } = job;
+    const { skipped: _skipped, restored: _restored, ...rest } = pass(service, job);
     const iteration = job.iteration + (job.startedAt === undefined ? 0 : 1);
-    const next = { ...rest, iteration, startedAt: draft.ctx.wall, scheduledFor };
+    const next = { ...rest, iteration, startedAt: draft.ctx.wall };
     draft.services.put({ ...service, job: { ...next, ...recordJobSuccess(draft, service) } });
   }
   return draft.accept(serviceId);

@@ -85,8 +85,12 @@ describe("the cluster's trust in the store", () => {
     expect(removed.map((one) => one.nodeId)).to.deep.equal(["n7"]);
     const later = (removed[0]?.until ?? 0) + 1;
     run(admit("n8"));
+    // Only the wall clock has passed that time, so it may be ahead.
     run({ kind: "remove-node", nodeId: nodeId("n8"), force: true }, { wall: later });
-    expect(store.view.cluster?.removed?.map((one) => one.nodeId)).to.deep.equal(["n8"]);
+    expect(store.view.cluster?.removed?.map((one) => one.nodeId)).to.deep.equal(["n7", "n8"]);
+    run(admit("n9"));
+    run({ kind: "remove-node", nodeId: nodeId("n9"), force: true }, { wall: later, time: later });
+    expect(store.view.cluster?.removed?.map((one) => one.nodeId)).to.deep.equal(["n8", "n9"]);
   });
 
   it("lists API clients by unique name until they are revoked or expire", () => {
