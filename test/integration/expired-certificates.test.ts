@@ -1,5 +1,6 @@
 /** One manager's authority and listener in this process, against peers with real certificates. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
@@ -17,7 +18,7 @@ import {
   type TlsNetworkOptions,
 } from "@skein/common/system/link/tls-network";
 import { systemClock } from "@skein/common/system/system-clock";
-import { renewNodeCertificate } from "@skein/common/system/tls/ca-client";
+import { callRejoin, renewNodeCertificate } from "@skein/common/system/tls/ca-client";
 import {
   createRootCa,
   generateNodeKey,
@@ -41,6 +42,7 @@ import { formatJoinTokens } from "@skein/manager/trust/keyring";
 import { MemberCheck } from "@skein/manager/trust/member-check";
 import { findOwnAuthority, listUnappliedTrusts } from "@skein/manager/trust/own-authority";
 import { SelfRenewal } from "@skein/manager/trust/self-renewal";
+import { replaceEarlyCertificate } from "@skein/worker/node/early-certificate";
 import { expect } from "chai";
 
 const CLUSTER = clusterId("c1");
@@ -160,6 +162,51 @@ describe("expired certificates", function () {
   afterEach(() => {
     for (const network of networks.splice(0)) network.close("the test is over");
     rmSync(directory, { recursive: true });
+  });
+
+  describe("a certificate from a clock that was ahead", () => {
+    function replace(identity: NodeIdentity, days = 0) {
+      writeNodeIdentity(join(directory, "identity"), identity);
+      const node = { stateDir: directory, config: { address: "127.0.0.1" } as never };
+      const shifted = { ...clock, wall: () => daysAgo(-days) };
+      return replaceEarlyCertificate({ ...node, clock: shifted }, identity, () => [address]);
+    }
+
+    beforeEach(() => mkdirSync(join(directory, "identity")));
+
+    it("is replaced without a token, and returns if it was the present clocks that erred", async () => {
+      const early = await issue("n1", -200);
+      expect(await dial(open(early), address)).not.to.equal(undefined);
+      const next = await replace(early);
+      if (!next?.ok) return expect.fail(next?.error);
+      expect(await dial(open(next.value), address)).to.equal(undefined);
+      expect(await replace(next.value)).to.equal(undefined);
+      expect(await replace(next.value, 100)).to.equal(undefined);
+      const restored = await replace(next.value, 201);
+      expect(restored?.ok && restored.value.certificatePem).to.equal(early.certificatePem);
+    });
+
+    it("is the only one that needs no token, and only as a member's and a worker's", async () => {
+      const other = await createRootCa({ clusterId: CLUSTER, now: daysAgo(0) });
+      for (const [identity, reason] of [
+        [await issue("n1", 400), /token/],
+        [await issue("n1", 0), /token/],
+        [await issue("m1", -3), /is a manager/],
+        [await issue("gone", -3), /was removed/],
+        [{ ...(await issue("n1", -3, {}, other)), caPem: root.certificatePem }, /did not issue/],
+      ] as const) {
+        const issued = await callRejoin(identity, address, { token: "", addresses: [] });
+        expect(issued.ok ? "issued" : issued.error.message).to.match(reason);
+      }
+    });
+
+    it("has a root that is valid now, and so has one from 1970", async () => {
+      for (const now of [daysAgo(-365), wallTime(DAY_MS)]) {
+        const signer = await createRootCa({ clusterId: CLUSTER, now });
+        const server = await listen(open(await issue("m1", 0, {}, signer)));
+        expect(await dial(open(await issue("n1", 0, {}, signer)), server)).to.equal(undefined);
+      }
+    });
   });
 
   describe("a rejoin", () => {

@@ -1,4 +1,4 @@
-/** Clusters that were off for longer than their certificates last. libfaketime sets the clocks. */
+/** Clusters that were off for longer than their certificates last, or had wrong clocks. */
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ class Calendar {
 
   set(days: number): void {
     this.#days = days;
-    writeFileSync(`${this.#file}.next`, `+${days}d`);
+    writeFileSync(`${this.#file}.next`, `${days < 0 ? "" : "+"}${days}d`);
     renameSync(`${this.#file}.next`, this.#file);
   }
 
@@ -99,6 +99,38 @@ async function waitForStatus(machine: Machine, expected: RegExp): Promise<string
     expect(text).to.match(expected);
   });
   return text;
+}
+
+function waitForReadyNodes(manager: Machine): Promise<void> {
+  return eventually(DEADLINE_MS, "all nodes are ready", async () => {
+    const nodes = listAt({ nodes: (await manager.request("GET /nodes")).body }, "nodes");
+    expect(nodes.map((node) => textAt(node, "Status", "State"))).to.deep.equal(["ready", "ready"]);
+  });
+}
+
+function createJob(manager: Machine): Promise<string> {
+  const flags = ["--detach", "--name", "tick", "--schedule", "* * * * *"];
+  return run(
+    manager,
+    "service",
+    "create",
+    ...flags,
+    "--user",
+    String(process.getuid?.()),
+    "host",
+    "true",
+  );
+}
+
+/** Returns when a run began that has completed, by a clock that is `days` ahead. */
+function waitForRun(manager: Machine, days: number, since = 0): Promise<number> {
+  return until(2 * DEADLINE_MS, `a run at ${days} days`, async () => {
+    const { body } = await manager.request("GET /tasks");
+    return (Array.isArray(body) ? body : [])
+      .filter((task) => textAt(task, "Status", "State") === "complete")
+      .map((task) => Date.parse(textAt(task, "CreatedAt")) - days * DAY_MS)
+      .find((at) => at >= since && Math.abs(at - Date.now()) < DAY_MS);
+  });
 }
 
 describe("a cluster that was off for a year", function () {
@@ -267,5 +299,67 @@ describe("a cluster that was off for a year", function () {
     } finally {
       await cluster.down();
     }
+  });
+});
+
+describe("a cluster whose clocks were wrong", function () {
+  this.timeout(240_000);
+  let calendar: Calendar;
+
+  before(function () {
+    if (FAKETIME_LIBRARY === undefined) skip(this, "it needs libfaketime");
+  });
+  beforeEach(() => {
+    calendar = new Calendar();
+  });
+  afterEach(() => calendar.close());
+
+  it("is ready by itself, and runs its job, if it was created three days ahead", async () => {
+    const machines = [calendar.machine(1), calendar.machine(2)] as const;
+    const [manager, worker] = machines;
+    calendar.set(3);
+    await form(manager, [], [worker]);
+    await createJob(manager);
+    await stopAll([...machines]);
+
+    calendar.set(0);
+    await startAll([...machines]);
+    const startedAt = performance.now();
+    await waitUntilBack(calendar, manager, [...machines]);
+    await waitForReadyNodes(manager);
+    console.log(`      ready ${Math.round(performance.now() - startedAt)} ms after the start`);
+    await waitForRun(manager, 0);
+  });
+
+  it("runs a job at its next time after the clock was a year ahead", async () => {
+    const manager = calendar.machine(1);
+    await form(manager, [], []);
+    await createJob(manager);
+    calendar.set(365);
+    await waitForRun(manager, 365);
+
+    calendar.set(0);
+    // The processes follow within a second.
+    const dueAt = Math.ceil((Date.now() + 1000) / 60_000) * 60_000;
+    const lateMs = (await waitForRun(manager, 0, dueAt)) - dueAt;
+    console.log(`      the job began ${lateMs} ms after its time`);
+    expect(lateMs).to.be.below(35_000);
+    await waitUntilBack(calendar, manager, [manager]);
+  });
+
+  it("takes its worker back by itself after all clocks were 200 days behind", async () => {
+    const machines = [calendar.machine(1), calendar.machine(2)] as const;
+    const [manager, worker] = machines;
+    await form(manager, [], [worker]);
+    await stopAll([...machines]);
+    calendar.set(-200);
+    await startAll([...machines]);
+    await waitUntilBack(calendar, manager, [...machines]);
+
+    calendar.set(0);
+    const startedAt = performance.now();
+    await waitUntilBack(calendar, manager, [...machines]);
+    await waitForReadyNodes(manager);
+    console.log(`      ready ${Math.round(performance.now() - startedAt)} ms after the correction`);
   });
 });

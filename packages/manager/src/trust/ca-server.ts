@@ -54,7 +54,7 @@ import { RootRotationReporter } from "./rotation-reporter.ts";
 import { serveDialBack } from "./serve-dial-back.ts";
 import { getPackageTarball } from "./served-package.ts";
 import { type StoreKeyFiles, StoreKeyRotation } from "./store-key-rotation.ts";
-import { verifyRejoin } from "./verify-rejoin.ts";
+import { isNotValidYet, verifyRejoin } from "./verify-rejoin.ts";
 import { verifyJoinToken } from "./verify-token.ts";
 
 export interface CaServerDeps {
@@ -326,7 +326,8 @@ export class CaServer {
     const { view } = this.#deps.backend;
     const open = view.cluster === undefined ? fail("no cluster") : this.keyring.open(view.cluster);
     if (!open.ok) return unavailable(open.error);
-    const tokenRole = verifyJoinToken(token, open.value);
+    const isEarly = token === "" && isNotValidYet(certificatePem, this.#deps.backend.wall());
+    const tokenRole = isEarly ? ok("worker" as const) : verifyJoinToken(token, open.value);
     const node = tokenRole.ok ? verifyRejoin(view, certificatePem, tokenRole.value) : tokenRole;
     if (!node.ok) return fail({ status: 403, ...node.error });
     const { nodeId, role, publicKey } = node.value;

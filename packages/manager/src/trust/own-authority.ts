@@ -62,7 +62,7 @@ export function findOwnAuthority(
   );
 }
 
-/** A date outside a root's 20 years comes from a wrong clock. No certificate would help then. */
+/** A date outside a root's validity comes from a wrong clock. No certificate would help then. */
 function isRootValid(pem: string, wall: number): boolean {
   const { validFrom, validTo } = new X509Certificate(pem);
   return isValidAt({ notBefore: Date.parse(validFrom), notAfter: Date.parse(validTo) }, wall);

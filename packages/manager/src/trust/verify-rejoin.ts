@@ -48,6 +48,15 @@ export function verifyRejoin(
   return ok({ nodeId: node.id, role, publicKey });
 }
 
+/** Such a certificate needs no token: at its date, it would let its holder renew anyway. */
+export function isNotValidYet(certificatePem: string, wall: number): boolean {
+  try {
+    return wall < Date.parse(new X509Certificate(certificatePem).validFrom);
+  } catch {
+    return false;
+  }
+}
+
 function parseSigned(certificatePem: string, caPem: string): X509Certificate | undefined {
   try {
     const certificate = new X509Certificate(certificatePem);

@@ -1,5 +1,9 @@
 /** What a worker process does about an expired certificate: it reports it, and serves a rejoin. */
+
 import { join } from "node:path";
+import { errorMessage } from "@skein/common/error-message";
+import { fail } from "@skein/common/result";
+import { msUntilNextTick } from "@skein/common/system/system-clock";
 import { type NodeIdentity, readNodeIdentity } from "@skein/common/system/tls/identity";
 import { IdentityWatcher } from "@skein/common/system/tls/identity-watcher";
 import { serveRejoin } from "@skein/common/system/tls/rejoin";
@@ -8,15 +12,19 @@ import type { Worker } from "../agent/worker.ts";
 import type { WorkerApiDeps } from "../api/server.ts";
 import type { CertificateRenewer } from "./certificate-renewer.ts";
 import type { NodeContext } from "./context.ts";
+import { replaceEarlyCertificate } from "./early-certificate.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { waitUntilConnected } from "./membership.ts";
 
+const VALIDITY_CHECK_MS = 2000;
+
 export function watchExpiry(
-  { stateDir, config, clock, log }: NodeContext,
+  context: NodeContext,
   renewer: CertificateRenewer,
   worker: Worker,
   machine: HostWatcher,
 ): NonNullable<WorkerApiDeps["expiry"]> & { readonly close: () => void } {
+  const { stateDir, config, clock, log } = context;
   const directory = join(stateDir, "identity");
   const wall = () => clock.wall();
   const watcher = new IdentityWatcher({ directory, changed: (next) => renewer.adopt(next) });
@@ -30,6 +38,22 @@ export function watchExpiry(
       return waitUntilConnected(worker, stateDir);
     machine.replaceManagers(managers);
   };
+  let isClosed = false;
+  let lastFailure = "";
+  const poll = async (): Promise<void> => {
+    if (isClosed) return;
+    const managers = () => worker.info().managers;
+    const next = await replaceEarlyCertificate(context, renewer.identity, managers).catch(
+      (error: unknown) => fail(errorMessage(error)),
+    );
+    if (next?.ok) renewer.adopt(next.value);
+    else if (next && next.error !== lastFailure) {
+      lastFailure = next.error;
+      log.write("warn", "certificate is not valid yet", { reason: next.error });
+    }
+    setTimeout(poll, msUntilNextTick(VALIDITY_CHECK_MS)).unref();
+  };
+  void poll();
   return {
     problems: () => {
       const { identity } = renewer;
@@ -37,6 +61,9 @@ export function watchExpiry(
     },
     rejoin: (body) =>
       serveRejoin({ directory, config, identity: renewer.identity, wall, log, rejoined }, body),
-    close: () => watcher.close(),
+    close: () => {
+      isClosed = true;
+      watcher.close();
+    },
   };
 }

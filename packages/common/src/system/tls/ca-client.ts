@@ -126,7 +126,16 @@ export async function requestRejoinCertificate(
     return fail({ code: "wrong-cluster", message });
   }
   // A root before the token's was replaced, perhaps because its key was stolen.
-  const tls = { ca: roots.slice(at), cert: identity.certificatePem, key: identity.privateKeyPem };
+  return callRejoin({ ...identity, caPem: roots.slice(at).join("\n") }, manager, request);
+}
+
+/** An empty token is accepted only with a certificate that is not valid yet. */
+export async function callRejoin(
+  identity: IdentityPems,
+  manager: string,
+  request: RejoinRequest,
+): Promise<Result<IssuedCertificate, CaClientError>> {
+  const tls = { ca: identity.caPem, cert: identity.certificatePem, key: identity.privateKeyPem };
   const response = await callCa(manager, "/ca/rejoin", { body: request, tls });
   return response.ok ? parseIssuedCertificate(response.value) : response;
 }

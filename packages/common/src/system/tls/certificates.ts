@@ -10,7 +10,7 @@ import { isIP } from "node:net";
 import type * as X509 from "@peculiar/x509";
 import type { ClusterId, NodeId } from "../../ids.ts";
 import type { PeerIdentity } from "../../io/network.ts";
-import { type WallTime, wallTime } from "../../time.ts";
+import { WALL_TIME_MIN, type WallTime, wallTime } from "../../time.ts";
 import {
   API_CLIENT_OU,
   NODE_ROLE_OUS,
@@ -62,7 +62,9 @@ export async function createRootCa(request: RootCaRequest): Promise<RootCa> {
   const x509 = await loadX509();
   const { privateKeyPem, publicKey } = generateNodeKey();
   const certificate = await x509.X509CertificateGenerator.create({
-    ...validity(request.now, ROOT_VALIDITY_MS),
+    // The join token pins the root, so a late start would protect nothing.
+    notBefore: new Date(Math.min(WALL_TIME_MIN, request.now - BACKDATE_MS_MAX)),
+    notAfter: new Date(Math.max(WALL_TIME_MIN, request.now) + ROOT_VALIDITY_MS),
     subject: [{ O: [request.clusterId] }, { CN: [request.name ?? "swarm-ca"] }],
     issuer: [{ O: [request.clusterId] }, { CN: [request.name ?? "swarm-ca"] }],
     publicKey,

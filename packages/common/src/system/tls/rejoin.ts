@@ -83,7 +83,11 @@ async function askManagers(
 export function installCertificate(
   directory: string,
   { privateKeyPem }: NodeIdentity,
-  { caPem, certificatePem, storeKey }: IssuedCertificate,
+  {
+    caPem,
+    certificatePem,
+    storeKey,
+  }: Pick<IssuedCertificate, "caPem" | "certificatePem" | "storeKey">,
   wall: number,
 ): Result<NodeIdentity, string> {
   const identity = parseNodeIdentity({ caPem, certificatePem, privateKeyPem });
