@@ -1,4 +1,5 @@
 /** All planted bugs, grouped by the component that they are planted in. */
+import { CLOCK_BUGS } from "./clock-bugs.ts";
 import {
   AGENT_BUGS,
   DISPATCHER_BUGS,
@@ -29,6 +30,7 @@ export const PLANTED_BUGS: readonly {
   { area: "agent", bugs: AGENT_BUGS },
   { area: "timeouts", bugs: TIMEOUT_BUGS },
   { area: "orchestrator", bugs: ORCHESTRATOR_BUGS },
+  { area: "clocks", bugs: CLOCK_BUGS },
   { area: "deployments", bugs: DEPLOYMENT_BUGS },
   { area: "volumes", bugs: VOLUME_BUGS },
   { area: "volume sets", bugs: SET_BUGS },

@@ -159,6 +159,8 @@ export class SimClock implements Clock {
 export interface SimProcessOptions {
   /** How far this machine's wall clock is off. */
   readonly wallOffsetMs?: number;
+  /** A further error, which a fault changes while the process runs. */
+  readonly wallShift?: { readonly ms: number };
   /** Monotonic time when the world began: instants of two processes must never be compared. */
   readonly instantOffsetMs?: number;
   /** The speed of the process's clocks: 1.1 gains six seconds a minute. */
@@ -171,6 +173,7 @@ export type SimProcessState = "running" | "stopped" | "dead";
 export class SimProcessClock implements Clock {
   readonly #world: SimClock;
   readonly #wallOffsetMs: number;
+  readonly #wallShift: { readonly ms: number };
   readonly #instantOffsetMs: number;
   readonly #pace: number;
   #state: SimProcessState = "running";
@@ -180,6 +183,7 @@ export class SimProcessClock implements Clock {
   constructor(world: SimClock, options: SimProcessOptions) {
     this.#world = world;
     this.#wallOffsetMs = options.wallOffsetMs ?? 0;
+    this.#wallShift = options.wallShift ?? { ms: 0 };
     this.#instantOffsetMs = options.instantOffsetMs ?? 0;
     this.#pace = options.pace ?? 1;
   }
@@ -190,7 +194,7 @@ export class SimProcessClock implements Clock {
 
   wall(): WallTime {
     const driftMs = Math.floor(this.#world.exactNow() * (this.#pace - 1));
-    return wallTime(this.#world.wall() + driftMs + this.#wallOffsetMs);
+    return wallTime(this.#world.wall() + driftMs + this.#wallOffsetMs + this.#wallShift.ms);
   }
 
   after(delayMs: number, what: () => void): Timer {

@@ -1,8 +1,10 @@
 /** The faults of a simulated cluster. The seed enables or disables each kind for the whole run. */
+
 import type { Counts } from "../report.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { World } from "./world.ts";
+import { setWrongClock } from "./wrong-clocks.ts";
 
 /** Longer than any call takes on the slowest disk. */
 const LATE_RESPONSE_MS = 3000;
@@ -106,6 +108,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     world.leader()?.toManager(0, (manager) => manager?.resign());
     return undefined;
   },
+  "wrong clock": setWrongClock,
   "task ends": (world, random) => {
     const { machine } = random.pick(world.workers);
     const running = machine.running();

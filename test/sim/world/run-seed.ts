@@ -4,6 +4,7 @@
  * the same state, every slot must be served, and every machine must run exactly what the store
  * wants.
  */
+
 import { assert } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import { checkLinearizable } from "../../linearizability/explain.ts";
@@ -16,6 +17,7 @@ import { tryQuorumRecovery } from "./quorum-recovery.ts";
 import { trySlowDisks } from "./slow-disks.ts";
 import { tryLosses } from "./trials.ts";
 import { World } from "./world.ts";
+import { ScheduledJob } from "./wrong-clocks.ts";
 
 export interface SeedOptions {
   readonly seed: number;
@@ -49,11 +51,13 @@ function run(seed: number, world: World, faultMs: number): SeedReport {
     spec: serviceSpec("web", 4, 8080),
   });
   world.until("web runs", 20_000, () => served(world));
+  const job = new ScheduledJob(world);
   const clients = new Clients(world, CLIENTS);
   const operator = new Operator(world);
   const faults = injectFaults(world, faultMs);
   operator.stop();
   world.until("leader after healing", 10_000, () => world.leader() !== undefined);
+  job.finish();
   world.until("all runs after healing", CONVERGED_MS, () => nodesReady(world) && served(world));
   world.until("every manager votes", 60_000, () => world.everyManagerVotes());
   const enough = (): boolean => clients.operations >= OPERATIONS_MIN;

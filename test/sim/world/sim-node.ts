@@ -59,6 +59,8 @@ interface Process {
 export class SimNode {
   config: NodeConfig;
   readonly machine = new SimMachine();
+  /** How far a fault has set the wall clock of this machine. */
+  readonly wallShift = { ms: 0 };
   readonly #options: SimNodeOptions;
   #managerDisk: NodeDisk;
   #workerDisk: NodeDisk;
@@ -93,7 +95,13 @@ export class SimNode {
     const wallOffsetMs = random.between(-3_600_000, 3_600_000);
     // Half of the clocks run up to 3 % fast or slow.
     const pace = random.once(2) ? 1 : random.between(97, 103) / 100;
-    this.#offsets = { wallOffsetMs, instantOffsetMs: random.between(0, 1_000_000), pace };
+    const { wallShift } = this;
+    this.#offsets = {
+      wallOffsetMs,
+      wallShift,
+      instantOffsetMs: random.between(0, 1_000_000),
+      pace,
+    };
     this.#watchdog = new SimWatchdog(options.clock.process(this.#offsets), (taskId) =>
       this.machine.end(taskId, 137),
     );
