@@ -378,6 +378,21 @@ describe("off-site jobs", function () {
   }
 
   function testRetention(): void {
+    it("restore the last snapshot, and keep an earlier one from a clock that was ahead", async () => {
+      node.takenAt = Date.now() + 365 * 24 * HOUR;
+      await node.backUp({ standbyId: "s" });
+      for (const [hours, text] of [
+        [-4, "two"],
+        [-2, "three"],
+      ] as const) {
+        fs.writeFileSync(join(node.data, "file"), text);
+        node.takenAt = Date.now() + hours * HOUR;
+        await node.backUp({ standbyId: "s" });
+        expect(await node.readRestored()).to.equal(text);
+        expect(await node.restic(listSetSnapshots)).to.have.length(2);
+      }
+    });
+
     it("keep a requested snapshot, also one that was sent before", async () => {
       await node.backUp({ standbyId: "s" });
       const { stored } = await node.backUp({ standbyId: "s", isRequested: true });

@@ -10,7 +10,13 @@
 import type { OffsiteSnapshot } from "./offsite.ts";
 import type { SnapshotRetention } from "./snapshot-labels.ts";
 
-type Dated = Pick<OffsiteSnapshot, "id" | "takenAt" | "epoch">;
+type Dated = Pick<OffsiteSnapshot, "id" | "takenAt" | "epoch" | "tags">;
+
+/** Orders snapshots. One that was saved after a snapshot with a later date has the tag `after`. */
+export function getSnapshotRank({ takenAt, tags }: Pick<Dated, "takenAt" | "tags">): number {
+  const after = tags?.find((tag) => tag.startsWith("after="))?.slice("after=".length);
+  return Math.max(takenAt, Number(after) || 0);
+}
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -31,7 +37,8 @@ export function listExpiredSnapshots(
     .filter(({ id, epoch, takenAt }) => {
       return id !== saved.id && epoch <= saved.epoch && takenAt <= saved.takenAt; // K2
     })
-    .sort((a, b) => b.takenAt - a.takenAt || b.epoch - a.epoch || (a.id < b.id ? -1 : 1));
+    .sort((a, b) => b.takenAt - a.takenAt || b.epoch - a.epoch || (a.id < b.id ? -1 : 1))
+    .sort((a, b) => getSnapshotRank(b) - getSnapshotRank(a));
   const kept = new Set<string>();
   const keepLastOfEach = (groupsMax: number, groupOf: (snapshot: Dated) => number): void => {
     const groups = new Set<number>();

@@ -121,6 +121,13 @@ describe("the retention of off-site snapshots", () => {
     expect(expired).to.have.members(["01T01:00", "04T01:00", "twin"]);
   });
 
+  it("keeps a day's real snapshot when the clock reaches one that was dated ahead", () => {
+    const ahead = at("10T14:00");
+    const real = { ...at("10T03:00"), tags: [`after=${ahead.takenAt + 1}`] };
+    const keep = { hourly: 1, daily: 7, weekly: 0 };
+    expect(listExpiredSnapshots([ahead, real], at("11T03:00"), keep)).to.deep.equal([ahead.id]);
+  });
+
   it("never expires the new one, a later one, or the last of an epoch", () => {
     const dated = fc.record({ epoch: fc.nat(3), takenAt: fc.nat(50).map((n) => n * 1_700_000) });
     const property = fc.property(dated, fc.array(dated), (newest, others) => {

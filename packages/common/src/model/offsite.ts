@@ -57,6 +57,7 @@ export interface OffsiteSnapshot {
   readonly bytes: number;
   /** Sorted. */
   readonly volumes: readonly string[];
+  readonly tags?: readonly string[];
 }
 
 /** The body of `POST /skein/v1/backup/offsite`. What is absent stays, if the URL is the same. */

@@ -1,6 +1,8 @@
 import { connect, createServer } from "node:net";
 import { expect } from "chai";
+import { instant, wallTime } from "../time.ts";
 import {
+  createSettledWall,
   LOOP_LAG_IDLE_SAMPLE_MS,
   LOOP_LAG_SAMPLE_MS,
   systemClock,
@@ -98,5 +100,20 @@ describe("watchEventLoopLag", () => {
     await new Promise((resolve) => setTimeout(resolve, 1));
     lag.close();
     expect(lag.recentMs()).to.be.above(50);
+  });
+});
+
+describe("the settled wall clock", () => {
+  const HOUR = 3_600_000;
+
+  it("ignores a jump ahead for an hour, and follows one back at once", () => {
+    let [now, offset] = [0, 0];
+    const read = createSettledWall({ now: () => instant(now), wall: () => wallTime(now + offset) });
+    const at = (hours: number, ahead: number): number => {
+      [now, offset] = [hours * HOUR, ahead * HOUR];
+      return read() / HOUR;
+    };
+    expect([at(1, 100), at(1.5, 0), at(3, 100), at(3.5, 100)]).to.deep.equal([1, 1.5, 3, 3.5]);
+    expect([at(4, 100), at(5, 0)]).to.deep.equal([104, 5]);
   });
 });

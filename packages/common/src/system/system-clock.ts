@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Metrics } from "../io/metrics.ts";
-import { instant, untilTickMs, wallTime } from "../time.ts";
+import { CLOCK_ERROR_MS, instant, isAhead, untilTickMs, wallTime } from "../time.ts";
 
 /** A timer this late means that the process stalled, so sockets are read before the timer runs. */
 const TIMER_LATE_MS = 20;
@@ -27,6 +27,24 @@ export function systemClock(): Clock {
     after: (delayMs, callback) => new SystemTimer(delayMs, callback),
   };
 }
+
+/**
+ * Returns a wall clock for deleting by age. It follows a jump ahead only after an hour, so a clock
+ * that is corrected by then has expired nothing.
+ */
+export function createSettledWall(clock: Pick<Clock, "now" | "wall">): () => number {
+  let offsetMs = clock.wall() - clock.now();
+  let jumpedAt: number | undefined;
+  return () => {
+    const [now, wall] = [clock.now(), clock.wall()];
+    jumpedAt = isAhead(wall, now + offsetMs) ? (jumpedAt ?? now) : undefined;
+    if (jumpedAt !== undefined && now - jumpedAt < CLOCK_ERROR_MS) return now + offsetMs;
+    [offsetMs, jumpedAt] = [wall - now, undefined];
+    return wall;
+  };
+}
+
+export const readSettledWall = createSettledWall(systemClock());
 
 export interface EventLoopLag {
   /** The longest delay of the event loop within the last seconds, in milliseconds. */

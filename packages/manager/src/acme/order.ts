@@ -1,9 +1,17 @@
 /** One host's order: the step that follows from each response, its deadlines and its failure. */
+
 import type { AcmeSettings } from "@skein/common/model/acme-settings";
 import { ACME_CHALLENGE_PATH } from "@skein/common/model/domain";
+import { isAhead } from "@skein/common/time";
 import { crc32 } from "@skein/common/wire/crc32";
 import type { AcmeContext, AcmeResult, AcmeStep, AuthorityProblem } from "./protocol.ts";
-import { type OrderRecord, readCertificateRecord, readOrderRecord, toSafeLine } from "./records.ts";
+import {
+  getOrderSecretName,
+  type OrderRecord,
+  readCertificateRecord,
+  readOrderRecord,
+  toSafeLine,
+} from "./records.ts";
 import { createCertificateRecord, getLifetimeMs } from "./renewal.ts";
 
 const MINUTE_MS = 60_000;
@@ -36,8 +44,11 @@ export function readOrder(context: AcmeContext, host: string): HostOrder {
   const settings = digestSettings(context.settings);
   const directory = context.settings.directory ?? "";
   const stored = readOrderRecord(context.view, host);
-  if (stored?.settings === settings) return { context, host, record: { ...stored, directory } };
-  // New settings end all pauses. Only a new authority ends the order in progress (A8).
+  const writtenAt = context.view.secretByName(getOrderSecretName(host))?.updatedAt ?? 0;
+  if (stored?.settings === settings && !isAhead(writtenAt, context.wall)) {
+    return { context, host, record: { ...stored, directory } };
+  }
+  // New settings and a corrected clock end all pauses. Only a new authority ends the order (A8).
   const none = { url: "", placedAt: 0, startedAt: 0, finalizedAt: 0, finding: "" };
   const progress = directory !== "" && stored?.directory === directory ? stored : none;
   const attempts = { isUnchecked: false, failures: 0, retryAt: 0, error: "", remedy: "" };
@@ -54,7 +65,8 @@ export function saveOrder({ host, record }: HostOrder, change: Partial<OrderReco
 
 /** The time since the order last advanced. */
 export function getIdleMs({ context, record }: HostOrder): number {
-  return context.wall - Math.max(record.placedAt, record.startedAt, record.finalizedAt);
+  const advancedAt = Math.max(record.placedAt, record.startedAt, record.finalizedAt);
+  return context.wall - (isAhead(advancedAt, context.wall) ? 0 : advancedAt);
 }
 
 export function isOverdue(order: HostOrder): boolean {

@@ -53,7 +53,9 @@ class World {
   }
 
   apply(command: Command): void {
-    expect(this.bench.say(command, { version: COMMAND_VERSION })).to.equal("accepted");
+    expect(this.bench.say(command, { version: COMMAND_VERSION, wall: this.wall })).to.equal(
+      "accepted",
+    );
   }
 
   deploy(host: string, labels = {}): void {
@@ -184,6 +186,34 @@ class World {
 }
 
 describe("certificate orders", () => {
+  for (const days of [3, 365]) {
+    it(`are repeated at once if they failed under a clock ${days} days ahead`, () => {
+      const world = new World(HOST);
+      world.wall += days * DAY;
+      world.validates = false;
+      world.run(40_000);
+      expect(world.failedAt).to.have.length(1);
+      world.wall -= days * DAY;
+      world.validates = true;
+      world.run(MINUTE);
+      expect(world.certificate()).not.to.equal(undefined);
+    });
+  }
+
+  it("do not wait for an order that hangs since the clock was ahead", () => {
+    const world = new World(HOST);
+    const isHung = (step: AcmeStep) => step.kind === "fetch-order" && step.host === HOST;
+    world.intercept = (step) => (isHung(step) ? NOT_FOUND : undefined);
+    world.wall += 365 * DAY;
+    world.run(40_000);
+    world.wall -= 365 * DAY;
+    world.deploy("b.example");
+    world.run(MINUTE);
+    expect(world.certificate("b.example")).not.to.equal(undefined);
+    world.run(30 * MINUTE);
+    expect(world.orders.filter(({ host }) => host === HOST).length).to.be.above(1);
+  });
+
   it("do nothing for a cluster without domains, or with its own certificate", () => {
     const world = new World();
     world.deploy(HOST, { "skein.tls": "auto" });

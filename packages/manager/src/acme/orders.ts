@@ -23,6 +23,7 @@
 
 import { type AcmeSettings, isLetsEncrypt } from "@skein/common/model/acme-settings";
 import { getCertificateSecretName } from "@skein/common/model/domain";
+import { getRemainingMs, isAhead } from "@skein/common/time";
 import { isRehearsal } from "../store/rehearsal.ts";
 import {
   CHECK_AUTHORITY,
@@ -121,6 +122,7 @@ export class CertificateOrders {
   #pausedUntil = 0;
   #outages = 0;
   #settings = "";
+  #lastWall = 0;
 
   next(context: AcmeContext): AcmeStep | AcmeWait {
     this.#followSettings(context);
@@ -150,10 +152,12 @@ export class CertificateOrders {
     }
   }
 
-  /** New settings may have removed the cause of a failure, so all pauses end. */
-  #followSettings({ settings }: AcmeContext): boolean {
+  /** New settings or a corrected clock may have removed the cause of a failure: all pauses end. */
+  #followSettings({ settings, wall }: AcmeContext): boolean {
     const digest = digestSettings(settings);
-    if (digest === this.#settings) return false;
+    const isSetBack = isAhead(this.#lastWall, wall);
+    this.#lastWall = wall;
+    if (digest === this.#settings && !isSetBack) return false;
     this.#settings = digest;
     this.#queued = undefined;
     this.#hosts.clear();
@@ -182,7 +186,8 @@ export class CertificateOrders {
     }
     const orders = [...hosts].toSorted().map((host) => readOrder(context, host));
     const placed = orders.flatMap(({ record }) => (record.url === "" ? [] : record.placedAt));
-    const busyUntil = Math.max(0, ...placed.map((at) => at + ORDER_MS_MAX)); // A1
+    const ends = placed.map((at) => (isAhead(at, wall) ? 0 : at + ORDER_MS_MAX));
+    const busyUntil = Math.max(0, ...ends); // A1
     // The host that has waited longest goes first, so that slow checks starve no other host.
     const [first] = orders
       .flatMap((order) => this.#plan(order, wanted.has(order.host), busyUntil) ?? [])
@@ -376,7 +381,7 @@ function mayOrderUnchecked({ context, host, record }: HostOrder): boolean {
   if (wall < record.retryAt) return false;
   const recent = [...new Set(listRecordedHosts(view))].filter((other) => {
     const { isUnchecked = false, placedAt = 0 } = readOrderRecord(view, other) ?? {};
-    return other !== host && isUnchecked && wall - placedAt < UNCHECKED_WINDOW_MS;
+    return other !== host && isUnchecked && getRemainingMs(placedAt, UNCHECKED_WINDOW_MS, wall) > 0;
   });
   return recent.length < UNCHECKED_HOSTS_MAX;
 }

@@ -1,8 +1,10 @@
 /** Every place that is written, with its newest copies, or why it has none. */
+
 import { isBindName } from "@skein/common/model/bind-label";
 import type { OffsiteItem, OffsiteVolume } from "@skein/common/model/offsite";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import { getRemainingMs } from "@skein/common/time";
 import { findCaptureFault } from "../leader/volumes/sets/attempts.ts";
 import { findBackupSource, getOffsitePlan, isOptedOut } from "../leader/volumes/sets/coverage.ts";
 import { explainNoCoverage } from "../leader/volumes/sets/groups.ts";
@@ -99,7 +101,7 @@ function addCopies(
 }
 
 export function describeLoss({ offsiteLoss: loss }: VolumeSet, wall: number): string | undefined {
-  return loss && wall - loss.at < LOSS_SHOWN_MS
+  return loss && getRemainingMs(loss.at, LOSS_SHOWN_MS, wall) > 0
     ? `damage or lost history: ${loss.error}`
     : undefined;
 }

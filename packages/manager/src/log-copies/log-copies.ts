@@ -3,12 +3,14 @@
  * next to its Raft log. The copy is read when the task's node is unreachable, and after the task
  * was deleted.
  */
+
 import { type NodeId, type TaskId, taskId } from "@skein/common/ids";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
 import { type Task, taskName } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { readSettledWall } from "@skein/common/system/system-clock";
 import { decode, encode } from "@skein/common/wire/codec";
 import { logCopySchema, type TaskLogChunk } from "@skein/common/wire/log-copy-messages";
 import { getDisplayError } from "../store/display-text.ts";
@@ -107,7 +109,7 @@ export class LogCopyStore {
   /** Removes the copies that are too old, or above the size limit. */
   async sweep(): Promise<void> {
     const { view, metrics } = this.#deps;
-    const now = Date.now();
+    const now = readSettledWall();
     for (const [key, { deletedAt }] of this.#awaited) {
       if (deletedAt < now - LOG_COPY_SWEEP_MS) this.#awaited.delete(key);
     }

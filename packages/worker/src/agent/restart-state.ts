@@ -10,7 +10,7 @@ import {
 import { isSingleton } from "@skein/common/model/singleton";
 import { LOCAL_RESTART_PREFIX, type TaskStatus } from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
-import { type Instant, later, type WallTime } from "@skein/common/time";
+import { getRemainingMs, type Instant, later, type WallTime } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { RestartCause, RestartRecord } from "./task-record.ts";
 
@@ -71,7 +71,9 @@ export function wantsAnotherRun({ cause, attempts = [], hasRun }: RestartRecord,
   const attemptsMax = getMaxAttempts(spec);
   if (attemptsMax === 0 || !isAttempt(run.status, hasRun)) return true;
   // Wall time, because the attempts must still count after a restart of the agent.
-  const recent = attempts.filter((at) => windowMs === 0 || Math.abs(run.wall - at) <= windowMs);
+  const recent = attempts.filter(
+    (at) => windowMs === 0 || getRemainingMs(at, windowMs + 1, run.wall) > 0,
+  );
   return recent.length < attemptsMax;
 }
 

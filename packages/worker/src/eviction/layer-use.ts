@@ -1,7 +1,9 @@
 /** Decides whether a task still needs its writable layer. */
+
 import { isSingleton } from "@skein/common/model/singleton";
 import type { TaskStatus } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { getRemainingMs } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 
 /** A session that lasts this long after a task's end is not that of a lost leader. */
@@ -24,5 +26,5 @@ export function decideLayerUse(
   if (!node.hasLeader) return "needed";
 
   // A leader with a full disk cannot withdraw the task, but replaces it as soon as there is room.
-  return Math.abs(node.wall - status.at) < LEADER_WAIT_MS ? "undecided" : "unneeded";
+  return getRemainingMs(status.at, LEADER_WAIT_MS, node.wall) > 0 ? "undecided" : "unneeded";
 }

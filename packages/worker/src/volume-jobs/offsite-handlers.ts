@@ -24,6 +24,8 @@ import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
 import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
 import {
   hashLocation,
+  listOrderTags,
+  listResticSnapshots,
   readRepositoryId,
   readTags,
   runLocking,
@@ -165,7 +167,10 @@ async function send(run: Run<"backup">, cwd: string, held: Snapshot): Promise<Se
   const paths = job.volumes.flatMap(({ name }) => [`${name}/_data`, `${name}/volume.json`]);
   for (const path of paths) requireBackupPath(join(cwd, path));
   const total = held.bytes > 0 && { total: held.bytes };
-  const tags = [`epoch=${job.epoch}`];
+  const tags = [
+    `epoch=${job.epoch}`,
+    ...listOrderTags(await listResticSnapshots(restic), Date.now()),
+  ];
   const { id, bytes } = await saveSnapshot(
     restic,
     { takenAt: held.takenAt, host: "skein", tags, flags: ["--force"], paths }, // O2

@@ -1,7 +1,9 @@
 /** One backup of a set or the cluster: send, check, repair, expire (docs/internals/volumes.md). */
+
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import { errorMessage } from "../../error-message.ts";
+import { readSettledWall } from "../system-clock.ts";
 import {
   checkPacks,
   clearSuspects,
@@ -168,7 +170,7 @@ function isHeld(snapshot: ResticSnapshot, by?: keyof typeof TAG_DAYS): boolean {
   return Object.entries(TAG_DAYS).some(
     ([tag, days]) =>
       tag === (by ?? tag) &&
-      readTags(snapshot, tag).some((at) => Date.now() - Number(at) < days * DAY_MS),
+      readTags(snapshot, tag).some((at) => readSettledWall() - Number(at) < days * DAY_MS),
   );
 }
 

@@ -1,9 +1,11 @@
 /** What Skein does with any restic repository: open it, list its snapshots, and wait for locks. */
+
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
+import { getSnapshotRank } from "../../model/offsite-retention.ts";
 import { isVersionBelow } from "../../preflight/host.ts";
 import { parseProcessStat } from "../../proc-stat.ts";
 import { decodeJson } from "../../schema.ts";
@@ -85,7 +87,13 @@ export async function listResticSnapshots(restic: Restic): Promise<readonly Rest
   return listed
     .map(({ time, ...snapshot }) => ({ ...snapshot, takenAt: Date.parse(time) }))
     .sort((a, b) => Number(isSnapshotSuspect(a)) - Number(isSnapshotSuspect(b)))
-    .sort((a, b) => b.takenAt - a.takenAt);
+    .sort((a, b) => getSnapshotRank(b) - getSnapshotRank(a) || b.takenAt - a.takenAt);
+}
+
+/** The tags that make a new snapshot the newest, although another's date is ahead of the clock. */
+export function listOrderTags(all: readonly ResticSnapshot[], wall: number): readonly string[] {
+  const rank = all[0] ? getSnapshotRank(all[0]) : 0;
+  return rank > wall ? [`after=${rank + 1}`] : [];
 }
 
 /** The values of the tags `NAME=VALUE`. */

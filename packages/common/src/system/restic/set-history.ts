@@ -28,11 +28,12 @@ export function selectCompleteSnapshots(all: readonly ResticSnapshot[]): Offsite
     .map((snapshot) => ({
       id: snapshot.id,
       takenAt: snapshot.takenAt,
+      tags: snapshot.tags,
       epoch: Number(readTags(snapshot, "epoch")[0]) || 0,
       bytes: Number(readTags(snapshot, "bytes")[0]) || 0,
       volumes: snapshot.paths.flatMap((path) => /([^/]+)\/_data$/.exec(path)?.[1] ?? []).sort(),
     }))
-    .sort((a, b) => b.epoch - a.epoch || b.takenAt - a.takenAt);
+    .sort((a, b) => b.epoch - a.epoch);
 }
 
 /** The arguments of a restore that reads its files back, and writes nothing to the repository. */

@@ -2,6 +2,7 @@
  * A manager's part in off-site backups. The leader uploads the cluster's backup. Every other
  * manager opens the destination once, so that a fault shows before that manager leads.
  */
+
 import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
@@ -20,11 +21,13 @@ import { runCheckedBackup } from "@skein/common/system/restic/checked-backup";
 import { CLUSTER_FILES } from "@skein/common/system/restic/cluster-history";
 import {
   hashLocation,
+  listOrderTags,
   listResticSnapshots,
   type ResticSnapshot,
   saveSnapshot,
 } from "@skein/common/system/restic/repository";
 import { type Restic, withRestic } from "@skein/common/system/restic/restic";
+import { getRemainingMs } from "@skein/common/time";
 import {
   type ClusterUpload,
   findLastUpload,
@@ -173,7 +176,9 @@ export class OffsiteBackups {
       all
         .filter(({ tags }) => tags.includes(`cluster=${cluster.id}`))
         .map((one) => ({ ...one, epoch: 0 }));
-    const [parent] = listOwn(await listResticSnapshots(restic));
+    const own = listOwn(await listResticSnapshots(restic));
+    const [parent] = own;
+    tags.push(...listOrderTags(own, at));
     const [last, location] = [findLastUpload(view), hashLocation(restic.url)];
     if (last?.location === location && (parent?.takenAt ?? 0) < last.at) {
       this.#loss ??= `${parent ? "its newest snapshot" : "all its earlier snapshots"} had vanished`;
@@ -203,7 +208,8 @@ export class OffsiteBackups {
       },
     });
     const loss =
-      this.#loss ?? (at - lostAt < LOSS_REPORT_MS ? last?.warning?.split("; ")[0] : undefined);
+      this.#loss ??
+      (getRemainingMs(lostAt, LOSS_REPORT_MS, at) > 0 ? last?.warning?.split("; ")[0] : undefined);
     const history = { location, ...(loss && { lostAt: this.#loss ? at : lostAt }) };
     this.#loss = undefined;
     const lack = missing && `it lacks files of ${missing}, which no manager could supply`;

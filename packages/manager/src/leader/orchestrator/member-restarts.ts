@@ -8,7 +8,7 @@
  */
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
-import { type StoreTime, storeTime } from "@skein/common/time";
+import { isAhead, type StoreTime, storeTime } from "@skein/common/time";
 import type { ControllerContext } from "../../store/decision.ts";
 import { hasNamedVolume, listWritableSources } from "../../store/volumes/mounts.ts";
 import { isTaskLive, isTaskWanted, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -50,7 +50,8 @@ function getRestartDeadline({ view, now, wall }: ControllerContext, state: SlotS
   const task = findRestartingMember(state);
   const node = task?.nodeId && view.nodes.get(task.nodeId);
   if (task === undefined || !node || node.status.state === "down") return 0;
+  if (isTerminal(task.status.state)) return task.stateSince + MEMBER_RESTART_MS;
   // On a hung disk, a task never ends. Only the wall clock tells when it was ordered to stop.
-  const since = isTerminal(task.status.state) ? task.stateSince : now - (wall - task.updatedAt);
-  return since + MEMBER_RESTART_MS;
+  if (isAhead(task.updatedAt, wall)) return 0;
+  return now - (wall - task.updatedAt) + MEMBER_RESTART_MS;
 }

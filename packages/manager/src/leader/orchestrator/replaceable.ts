@@ -7,7 +7,7 @@
  */
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import { addStoreTime, type StoreTime } from "@skein/common/time";
+import { addStoreTime, getRemainingMs, type StoreTime } from "@skein/common/time";
 import { UPDATE_PENDING_MS_MAX, UPDATE_ROOM_WAIT_MS } from "../../limits.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { matchesPlacement } from "../scheduler/filter.ts";
@@ -90,8 +90,7 @@ export function selectReplaceable(
  */
 function mayGetRoom({ view, now, wall, coldStart }: ControllerContext, service: Service): boolean {
   const startedAt = isUpdateRunning(service) ? service.updateStatus?.startedAt : undefined;
-  // The start is a wall time, and this leader's clock may be behind that of the last.
-  if (Math.abs(wall - (startedAt || wall)) < UPDATE_ROOM_WAIT_MS) return true;
+  if (getRemainingMs(startedAt || wall, UPDATE_ROOM_WAIT_MS, wall) > 0) return true;
 
   return view.nodes.list().some((node) => {
     if (node.status.state === "ready" || !matchesPlacement(service.spec.task, node)) return false;

@@ -12,6 +12,7 @@ import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import type { Secret } from "@skein/common/model/secret";
 import { fail, ok, type Result } from "@skein/common/result";
+import { isAhead } from "@skein/common/time";
 import { isRehearsal } from "../rehearsal.ts";
 import type { ClusterView } from "../view.ts";
 
@@ -78,12 +79,8 @@ export function isBackupDue(
 /** Whether a time of the schedule has come since the backup of `at`. */
 export function hasScheduleFired(schedule: CronSchedule, at: number, wall: number): boolean {
   const due = lastCronTime(schedule, wall) ?? 0;
-  // A clock that ran far ahead and was corrected must not stop the backups until that date.
-  return at < due || at > wall + CLOCK_ERROR_MS;
+  return at < due || isAhead(at, wall);
 }
-
-/** A smaller step of the clock is waited out, so that it causes no second backup. */
-const CLOCK_ERROR_MS = 3_600_000;
 
 /** First pause after a failure, and after a start. It doubles with each further failure. */
 const BACKUP_RETRY_MS = 30_000;

@@ -7,6 +7,7 @@
  *   K2. The ID follows from the volume, so a second attempt completes the same copy.
  *   K3. An eviction first renames `copy.json` to `evicted.json`, so no crash keeps it unreported.
  */
+
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs, renameSync } from "node:fs";
 import { join } from "node:path";
@@ -20,6 +21,8 @@ import { discardTree, removeTree, resumeRemovals } from "@skein/common/system/fs
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { startBackground, waitForSuccess } from "@skein/common/system/process/background";
 import { wrapInUserNamespace } from "@skein/common/system/process/id-map";
+import { readSettledWall } from "@skein/common/system/system-clock";
+import { CLOCK_ERROR_MS } from "@skein/common/time";
 import { ANONYMOUS_RETENTION_MS } from "../../limits.ts";
 import {
   type EndedTask,
@@ -107,7 +110,7 @@ export class AnonymousCopies {
   }
 
   /** Finds the copies on the disk, deletes the expired ones, and repeats what has failed. */
-  async sweep(now = Date.now()): Promise<void> {
+  async sweep(now = readExpiryTime()): Promise<void> {
     await this.#enqueue(async () => {
       for (const id of await fs.readdir(this.#root).catch(() => [])) {
         await this.#sweepCopy(id, now).catch((error: unknown) =>
@@ -228,4 +231,9 @@ async function moveTree(from: string, to: string): Promise<void> {
   } finally {
     await removeTree(partial);
   }
+}
+
+/** Nothing expires in the first hour after a start, when the clock may not be synchronized yet. */
+function readExpiryTime(): number {
+  return process.uptime() * 1000 < CLOCK_ERROR_MS ? 0 : readSettledWall();
 }

@@ -1,4 +1,5 @@
 /** The problems of sets, except those of off-site backups. No remedy loses data unasked. */
+
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { lastCronTime } from "@skein/common/cron";
 import { readLabel } from "@skein/common/model/labels/read";
@@ -6,6 +7,7 @@ import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-k
 import type { Service } from "@skein/common/model/service";
 import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
+import { getRemainingMs } from "@skein/common/time";
 import { isSetLabeled, isSetRemoved } from "../../../leader/volumes/sets/coverage.ts";
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
 import { findSetMigration } from "../../../leader/volumes/sets/holds.ts";
@@ -195,7 +197,7 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
   const { operation, lastOperation: last } = set;
   if (operation === undefined) {
     if (last?.error === undefined || last.isCancelled) return undefined;
-    if (wall - last.endedAt > FAILED_OPERATION_SHOWN_MS) return undefined;
+    if (getRemainingMs(last.endedAt, FAILED_OPERATION_SHOWN_MS, wall) === 0) return undefined;
     const [cause, ...advice] = last.error.split("\n");
     // The planner may refuse by now what the error advised.
     const current = advice.filter((line) => !line.includes("skein volume promote"));
@@ -212,9 +214,9 @@ function findOperationIssue({ view, wall, set }: Context): Issue {
 
   // Only the user can tell whether a migration hangs, so that wait is reported at once.
   const awaitsMigration = kind === "move" && findSetMigration(view, set, view.time) !== undefined;
-  if (!awaitsMigration && wall - startedAt < OPERATION_GRACE_MS) return undefined;
+  if (!awaitsMigration && getRemainingMs(startedAt, OPERATION_GRACE_MS, wall) > 0) return undefined;
 
-  const since = formatShortDuration(wall - startedAt);
+  const since = formatShortDuration(Math.max(0, wall - startedAt));
   const cancel = offerCancel(view, set);
   return [
     "volume-operation-stuck",

@@ -3,6 +3,7 @@
 import { type CronSchedule, nextCronTime } from "@skein/common/cron";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
+import { getRemainingMs, isAhead } from "@skein/common/time";
 import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/offsite-plan.ts";
 import type { ControllerContext } from "../../../store/decision.ts";
 import { findLastJobSuccess } from "../../../store/job-success.ts";
@@ -40,8 +41,8 @@ const DAY_MS = 86_400_000;
 const VERIFY_INTERVAL_MS = 7 * DAY_MS;
 /** A repository is checked without a backup after this long. A nightly backup comes first. */
 const CHECK_INTERVAL_MS = 25 * 3_600_000;
-/** How far the clocks of two leaders may differ before a time counts as being in the future. */
-const CLOCK_SKEW_MS_MAX = 600_000;
+/** The longest that a clock which went back delays an attempt. Snapshots may be minutes apart. */
+const CLOCK_MARGIN_MS = 600_000;
 
 export type AttemptKind = "captures" | "backups";
 
@@ -129,7 +130,8 @@ export function stepBackups(
     return { set: { ...set, backups: { ...stopAttempt(backups), isRequested: true } } };
   }
 
-  const checkAt = backups && set.offsite?.stored && backups.verifiedAt + CHECK_INTERVAL_MS;
+  const leftMs = getRemainingMs(backups?.verifiedAt ?? 0, CHECK_INTERVAL_MS, context.wall);
+  const checkAt = backups && set.offsite?.stored && context.wall + leftMs;
   const timing = { schedules: [plan.schedule], basis: plan.id, checkAt };
   return stepAttempts(context, set, { kind: "backups", ...timing, ...reader });
 }
@@ -265,13 +267,16 @@ function stepAttempts(context: SetContext, set: VolumeSet, rule: Recurrence): Se
 
 function stepRunningAttempt(
   set: VolumeSet,
-  { startedAt }: Attempts,
+  attempts: Attempts,
   { kind, fault }: Recurrence,
   wall: number,
 ): SetStep {
   if (fault !== undefined) return { set: failAttempt(set, kind, fault, wall) };
+  if (isAhead(attempts.startedAt, wall)) {
+    return { set: { ...set, [kind]: { ...attempts, startedAt: wall } } };
+  }
 
-  const waitMs = startedAt + ATTEMPT_MS_MAX - wall;
+  const waitMs = attempts.startedAt + ATTEMPT_MS_MAX - wall;
   if (waitMs > 0) return { set, waitMs };
   return { set: failAttempt(set, kind, "it did not end within 48 hours", wall) };
 }
@@ -289,10 +294,9 @@ function decideDue(
 ): Due {
   if (attempts.isRequested || attempts.basis !== basis) return { kind: "requested" };
 
-  // A start in the future came from a wrong clock. Waiting for it would suspend the schedule.
-  const isClockWrong = attempts.startedAt > wall + CLOCK_SKEW_MS_MAX;
+  const lastAt = Math.max(attempts.startedAt, failedAt ?? 0);
   const dueAt = getDueTime(attempts, schedules, failedAt);
-  if (dueAt <= wall || isClockWrong) return { kind: "scheduled" };
+  if (dueAt <= wall || isAhead(lastAt, wall, CLOCK_MARGIN_MS)) return { kind: "scheduled" };
 
   // After a failure, a mere check would skip the backoff, and its success would hide the failure.
   const nextAt = failedAt === undefined ? Math.min(dueAt, checkAt) : dueAt;
@@ -303,7 +307,8 @@ function decideDue(
 
 /** The first backup of each day checks the repository. */
 function isVerificationDue(kind: AttemptKind, { verifiedAt }: Attempts, wall: number): boolean {
-  if (kind === "captures") return Math.abs(wall - verifiedAt) >= VERIFY_INTERVAL_MS;
+  if (isAhead(verifiedAt, wall)) return true;
+  if (kind === "captures") return wall - verifiedAt >= VERIFY_INTERVAL_MS;
   return verifiedAt === 0 || Math.floor(wall / DAY_MS) !== Math.floor(verifiedAt / DAY_MS);
 }
 

@@ -8,7 +8,7 @@ import type { Service } from "@skein/common/model/service";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { VolumeSet } from "@skein/common/model/volume-set";
-import { addStoreTime } from "@skein/common/time";
+import { addStoreTime, getRemainingMs } from "@skein/common/time";
 import { type OffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { Command } from "../../../store/command.ts";
 import { isDeepEqual } from "../../../store/compare.ts";
@@ -197,8 +197,8 @@ function stepDrain(run: Run, set: VolumeSet): SetStep {
   }
   if (!isMovedByDrain(view, set) || !isPlaceReady(view, set.owner) || !run.mayChoose)
     return { set };
-  const waitMs = set.drainFailures ? (set.lastOperation?.endedAt ?? 0) + DRAIN_RETRY_MS - wall : 0;
-  if (waitMs > 0 && waitMs <= DRAIN_RETRY_MS) return { set, waitMs };
+  const waitMs = getRemainingMs(set.lastOperation?.endedAt ?? 0, DRAIN_RETRY_MS, wall);
+  if (set.drainFailures && waitMs > 0) return { set, waitMs };
   if (view.volumeSets.list().some(({ operation }) => operation?.isDrain)) return { set };
   const moving = beginMove(run.context, set, { isDrain: true });
   if (moving.ok) {

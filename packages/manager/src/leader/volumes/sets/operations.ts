@@ -8,10 +8,12 @@
  *   S10. A promotion or a restore that the user asked for without its owner does not switch once
  *        the owner is back with its directories.
  */
+
 import type { Node } from "@skein/common/model/node";
 import { isSingleton } from "@skein/common/model/singleton";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
+import { getRemainingMs, isAhead } from "@skein/common/time";
 import type { ControllerContext } from "../../../store/decision.ts";
 import { resolveDrainTimeoutMs } from "../../../store/drain-timeout.ts";
 import { nodeName } from "../../../store/node-name.ts";
@@ -157,9 +159,8 @@ function awaitJob(state: State, failuresMax: number): SetStep | undefined {
   if (failure === undefined) return undefined;
   if (failure.count >= failuresMax) return fail(state, failure.error);
   const backoffMs = getBackoffMs(failure.count, RETRY_MS_FIRST, RETRY_MS_MAX);
-  const waitMs = failure.at + backoffMs - state.context.wall;
-  // A longer wait means that the wall clock was set back.
-  if (waitMs > 0 && waitMs <= backoffMs) return { set: state.set, waitMs };
+  const waitMs = getRemainingMs(failure.at, backoffMs, state.context.wall);
+  if (waitMs > 0) return { set: state.set, waitMs };
   return update(state, { round: nextRound(state) });
 }
 
@@ -231,7 +232,7 @@ function chooseRestoreTarget(state: State): SetStep {
   const { context, set, operation } = state;
   const { nodes = 0, until = 0 } = operation.rebuild ?? {};
   const ready = context.view.nodes.list().filter(({ status }) => status.state === "ready").length;
-  if (ready < nodes && context.wall < until) {
+  if (ready < nodes && context.wall < until && !isAhead(operation.startedAt, context.wall)) {
     return {
       ...wait(state, `${nodes - ready} more of ${nodes} nodes to join`),
       waitMs: until - context.wall,

@@ -12,7 +12,7 @@ import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
 import type { ClusterView } from "../../../store/view.ts";
 import { getOffsitePlan, isSetLabeled, isSetScheduled } from "./coverage.ts";
 import { findDirectory, findSetOfCopy } from "./members.ts";
-import { patchRow, retireStandbys, type SetCommand, writeSets } from "./rows.ts";
+import { isCoveredOffsite, patchRow, retireStandbys, type SetCommand, writeSets } from "./rows.ts";
 
 /** Records who asks for the standby. By the time of a removal, the services are usually gone. */
 export function markAutomatic(view: ClusterView, set: VolumeSet): VolumeSet {
@@ -56,7 +56,7 @@ function isSavedOffsite(set: VolumeSet, { name, identity }: VolumeDirectory): bo
   if (!offsite?.stored?.volumes.includes(name)) return false;
 
   const isDamaged = backups?.verifiedAt === 0 || (offsiteLoss?.at ?? 0) > offsite.savedAt;
-  return !isDamaged && snapshots.every(({ takenAt }) => takenAt <= offsite.takenAt);
+  return !isDamaged && snapshots.every(({ takenAt }) => isCoveredOffsite(set, takenAt));
 }
 
 /** The identities of the directories that a standby has copied, or was about to. */

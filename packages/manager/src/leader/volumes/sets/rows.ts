@@ -1,9 +1,11 @@
 /** Small changes to a set's row, and the command that stores them. */
+
 import type { NodeId } from "@skein/common/ids";
 import { hasCapability } from "@skein/common/model/capabilities";
 import type { Node } from "@skein/common/model/node";
 import type { Attempts, RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { isAhead } from "@skein/common/time";
 import type { CommandOf } from "../../../store/command.ts";
 import { nodeName } from "../../../store/node-name.ts";
 import type { ClusterView } from "../../../store/view.ts";
@@ -133,4 +135,10 @@ export function requestBackup(set: VolumeSet, wall: number): VolumeSet {
 /** Doubles from `firstMs` with each further failure. */
 export function getBackoffMs(failures: number, firstMs: number, lastMs: number): number {
   return Math.min(lastMs, firstMs * 2 ** Math.min(Math.max(0, failures - 1), 20));
+}
+
+/** True if the last backup has the data of that time, or later data. */
+export function isCoveredOffsite({ offsite, updatedAt }: VolumeSet, time: number): boolean {
+  const takenAt = offsite?.takenAt ?? 0;
+  return takenAt === time || (takenAt > time && !isAhead(takenAt, updatedAt));
 }

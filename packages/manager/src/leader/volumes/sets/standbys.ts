@@ -7,9 +7,11 @@
  *       such a request (removal.ts). A newer snapshot on the owner's disk alone is not enough.
  *   S11. An automatic standby is created only on the owner, or where the set's services may run.
  */
+
 import type { Node } from "@skein/common/model/node";
 import { volumeCopyKey } from "@skein/common/model/volume";
 import type { RetiredCopy, Standby, VolumeSet } from "@skein/common/model/volume-set";
+import { getRemainingMs } from "@skein/common/time";
 import type { ControllerContext } from "../../../store/decision.ts";
 import { nodeName } from "../../../store/node-name.ts";
 import type { ClusterView } from "../../../store/view.ts";
@@ -23,6 +25,7 @@ import { discardReleased, markAutomatic } from "./removal.ts";
 import {
   getBackoffMs,
   interruptJobs,
+  isCoveredOffsite,
   isPlaceReady,
   type Place,
   patchRow,
@@ -88,7 +91,7 @@ export function findStandIn(view: ClusterView, set: VolumeSet): RetiredCopy | un
   // The switch gave that copy the move's ID.
   const copy = set.retired.find(({ id }) => id === move.id);
   if (copy === undefined || copy.discard || copy.discardFailure) return undefined;
-  const isOutdated = (set.offsite?.takenAt ?? 0) > copy.retiredAt;
+  const isOutdated = isCoveredOffsite(set, copy.retiredAt + 1);
   return isOutdated || isRetiredCopyInUse(view, copy) ? undefined : copy;
 }
 
@@ -103,14 +106,14 @@ function replaceNextStandby(set: VolumeSet, wall: number, nextStandby?: Standby)
  * kept, and used again once its node can. A failing node is freed once that data is off site.
  */
 export function isStandbyAwaited(view: ClusterView, set: VolumeSet, copy: RetiredCopy): boolean {
-  const { owner, standby, offsite, standbyFailures } = set;
+  const { owner, standby, standbyFailures } = set;
   const snapshot = copy.discard === "automatic" ? copy.standby?.snapshot : undefined;
   if (snapshot === undefined || copy.nodeId === owner?.nodeId) return false;
   if (standby?.nodeId !== owner?.nodeId || !isSetScheduled(view, set)) return false;
 
   const isFull = view.nodes.get(copy.nodeId)?.description.diskFull === true;
   const isFailing = (standbyFailures?.[copy.nodeId]?.count ?? 0) >= STANDBY_FAILURES_MAX;
-  return !(isFull || isFailing) || (offsite?.takenAt ?? 0) < snapshot.takenAt;
+  return !(isFull || isFailing) || !isCoveredOffsite(set, snapshot.takenAt);
 }
 
 function findAwaitedStandby(view: ClusterView, set: VolumeSet, node: Node): Standby | undefined {
@@ -158,7 +161,7 @@ function rankStandbyNode(
   }
 
   const { at = 0, count = 0 } = set.standbyFailures?.[node.id] ?? {};
-  const leftMs = at + getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX) - wall;
+  const leftMs = getRemainingMs(at, getBackoffMs(count - 1, AVOID_MS_FIRST, AVOID_MS_MAX), wall);
   const holds = (one: Standby | undefined): boolean =>
     one?.nodeId === node.id && one.snapshot !== undefined;
   const isHolder = holds(set.standby);
