@@ -2,6 +2,7 @@
  * IPv6 addresses as numbers. On a dual-stack network the IPv6 address is derived from the IPv4
  * address: a host has the same number in both subnets.
  */
+import { parseSubnet } from "./ipv4.ts";
 
 const BITS = 128;
 const GROUPS = 8;
@@ -53,6 +54,19 @@ export function formatIpv6(address: bigint): string {
 
 export function ipv6Overlaps(a: Ipv6Subnet, b: Ipv6Subnet): boolean {
   return a.base < b.base + subnetSize(b.bits) && b.base < a.base + subnetSize(a.bits);
+}
+
+/** The distinct prefixes, of one family, that contain none of the others. */
+export function listInnermostSubnets(cidrs: readonly string[]): readonly string[] {
+  const sorted = [...new Set(cidrs)]
+    .map((cidr) => {
+      const { base = 0, bits = 32 } = parseSubnet(cidr) ?? {};
+      return { cidr, ...(parseIpv6Subnet(cidr) ?? { base: BigInt(base), bits: 96 + bits }) };
+    })
+    .sort((a, b) => Number(a.base - b.base) || a.bits - b.bits);
+  return sorted
+    .filter(({ base, bits }, at) => base + subnetSize(bits) <= (sorted[at + 1]?.base ?? Infinity))
+    .map(({ cidr }) => cidr);
 }
 
 /** A network's subnets: "10.65.128.0/23", and "fd12:3456:789a::/64" where it has IPv6. */

@@ -13,6 +13,7 @@ export type RolloutCause =
   | "dependency"
   | "running-job"
   | "no-node"
+  | "no-address"
   | "node-down"
   | "majority"
   | "limits-unsupported"

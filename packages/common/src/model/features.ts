@@ -143,6 +143,8 @@ export const FEATURES = {
   recoveryNotices: 18,
   /** A job's `gaps` and `resumedAt`, and a removed node's `storeUntil`. */
   wrongClocks: 18,
+  /** A network may take the subnet of a removed one. */
+  inheritedSubnets: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -54,7 +54,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "job-failed": "Job * failed",
   "task-failed": "A task of * failed",
   "task-rejected": "A task of * cannot start",
-  "update-waiting": "The update of * waits to keep a majority",
+  "update-waiting": "The update of * waits",
   "drain-waiting": "The drain of * waits for a migration",
   "task-pending": "A task of * is pending",
   "task-not-serving": "A task of * is not serving",

@@ -18,7 +18,7 @@ import type { Cluster } from "@skein/common/model/cluster";
 import type { OverlayNetwork } from "@skein/common/model/network";
 import { ok } from "@skein/common/result";
 import type { CommandOf } from "../store/command.ts";
-import { countFreeAddresses, listQuarantinedAddresses } from "../store/network-addresses.ts";
+import { getAddressUse } from "../store/network-addresses.ts";
 import { findNetworkViolations } from "../store/network-audit.ts";
 import { getNetworkSubnetRange, getTaskAddressRange } from "../store/subnets.ts";
 import type { ClusterView } from "../store/view.ts";
@@ -197,6 +197,7 @@ export function auditNetworks(view: ClusterView): NetworkAudit {
 function row(view: ClusterView, network: OverlayNetwork): NetworkAudit["networks"][number] {
   const isOn = ({ networkId }: { readonly networkId: string }) => networkId === network.id;
   const services = view.services.list().filter(({ removed }) => removed !== true);
+  const { free, cooldowns } = getAddressUse(view, network, view.time);
   return {
     id: network.id,
     name: network.spec.name,
@@ -206,7 +207,7 @@ function row(view: ClusterView, network: OverlayNetwork): NetworkAudit["networks
     tasks: view.tasks.list().filter(({ networks = [] }) => networks.some(isOn)).length,
     services: services.filter(({ vips = [] }) => vips.some(isOn)).length,
     containers: listAttachments(view).filter(isOn).length,
-    resting: listQuarantinedAddresses(network, view.time).length,
-    free: countFreeAddresses(network, view.networkHeld(network.id), view.time),
+    resting: cooldowns.length,
+    free,
   };
 }

@@ -65,6 +65,6 @@ export function simulateView(view: ClusterView, overlay: Overlay): ClusterView {
     configByName: (name) => view.configByName(name),
     secretByName: (name) => view.secretByName(name),
     networkByName: (name) => view.networkByName(name),
-    networkHeld: (id) => view.networkHeld(id),
+    networkAddresses: (id) => view.networkAddresses(id),
   };
 }

@@ -17,7 +17,8 @@ export const DISPLAY_PHRASES: Readonly<Record<string, string>> = {
   "cannot be realised on the loopback plane: only subnets of":
     "is not available on the loopback plane: use a subnet of",
   " can, or leave --subnet out": ", or omit --subnet",
-  ", whose addresses still rest": ", which was removed but whose addresses are not yet reusable",
+  ", whose addresses still rest":
+    ", which was removed: try again 60 s after its last task has ended, or upgrade all managers",
   " rest for 60 s": " in cooldown for 60 s",
   "is not for hosts: use one of": "is not a unicast prefix: use a subnet of",
 };

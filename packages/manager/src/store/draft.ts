@@ -10,9 +10,11 @@
  *       items.
  */
 import type { BundleId, LogIndex, NetworkId, TaskId } from "@skein/common/ids";
+import { parseAddress } from "@skein/common/ipv4";
 import type { Bundle } from "@skein/common/model/bundle";
 import type { Cluster } from "@skein/common/model/cluster";
 import type { Config } from "@skein/common/model/config";
+import { FEATURES } from "@skein/common/model/features";
 import type { Image } from "@skein/common/model/image";
 import type {
   NetworkAddress,
@@ -27,11 +29,15 @@ import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import type { VolumeCopy } from "@skein/common/model/volume";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { fail, ok, type Result } from "@skein/common/result";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { StoreTime } from "@skein/common/time";
 import { findNextFreeAddress, parseAddressPool } from "./addresses.ts";
 import type { Command, CommandError, CommandOf, CommandResult } from "./command.ts";
+import { ADDRESS_COOLDOWN_MS } from "./limits.ts";
 import {
   describeExhaustedNetwork,
+  explainAddressShortage,
+  getAddressUse,
   isAllocatable,
   leaseAddress,
   startAddressCooldown,
@@ -135,6 +141,7 @@ export class StoreDraft {
   readonly #released = new Set<string>();
   /** Overlay network addresses that this command has allocated. */
   readonly #leased = new Map<string, NetworkId>();
+  readonly #withheld = new Map<NetworkId, ReadonlyMap<number, number>>();
   #cluster: Cluster | undefined;
   #addressCursor: number;
   /** How many tasks waiting for an address have been visited. A command makes one pass. */
@@ -220,10 +227,13 @@ export class StoreDraft {
   }
 
   /** Allocates one address on each network, or none and returns the reason. */
-  takeNetworkAddresses(ids: readonly NetworkId[]): Result<readonly NetworkAddress[], string> {
+  takeNetworkAddresses(
+    ids: readonly NetworkId[],
+    isVip = false,
+  ): Result<readonly NetworkAddress[], string> {
     const taken: NetworkAddress[] = [];
     for (const id of ids) {
-      const found = this.takeNetworkAddress(id);
+      const found = this.takeNetworkAddress(id, undefined, isVip);
       if (!found.ok) {
         this.#unlease(taken);
         return found;
@@ -234,19 +244,36 @@ export class StoreDraft {
   }
 
   /** Allocates the `wanted` address of the network, or else the next free one. */
-  takeNetworkAddress(id: NetworkId, wanted?: string): Result<NetworkAddress, string> {
+  takeNetworkAddress(
+    id: NetworkId,
+    wanted?: string,
+    isVip = false,
+  ): Result<NetworkAddress, string> {
     const network = this.networks.get(id);
-    if (network === undefined) return fail(`network ${id} is gone`);
-    const isHeld = (address: string) =>
-      this.#leased.has(address) || this.view.networkAddressHolder(address) !== undefined;
+    const inherits = this.ctx.commandVersion >= FEATURES.inheritedSubnets;
+    if (network === undefined || (inherits && network.removedAt !== undefined)) {
+      return fail(`network ${id} is gone`);
+    }
+
+    const { time } = this.ctx;
+    const withheld = this.#withheld.get(id) ?? getAddressUse(this.view, network, time).withheld;
+    this.#withheld.set(id, withheld);
+    const isHeld = (address: string, after: number = time) =>
+      this.#leased.has(address) ||
+      this.view.networkAddressHolder(address) !== undefined ||
+      (withheld.get(parseAddress(address) ?? 0) ?? 0) > after;
     if (wanted !== undefined) {
-      if (isHeld(wanted) || !isAllocatable(network, wanted, this.ctx.time)) {
+      if (isHeld(wanted) || !isAllocatable(network, wanted, time)) {
         return fail(`address ${wanted} is not free`);
       }
       this.#leased.set(wanted, id);
       return ok({ networkId: id, address: wanted });
     }
-    const found = leaseAddress(network, this.ctx.time, isHeld);
+
+    let found = leaseAddress(network, time, isHeld);
+    // N5: a task can wait for its address, but a service without one would be refused.
+    if (isVip)
+      found ??= leaseAddress(network, time, (at) => isHeld(at, time + ADDRESS_COOLDOWN_MS));
     if (found === undefined) return fail(this.#exhausted(network));
     this.networks.put(found.network);
     this.#leased.set(found.address, id);
@@ -270,10 +297,14 @@ export class StoreDraft {
   }
 
   #exhausted(network: OverlayNetwork): string {
+    if (this.ctx.commandVersion >= FEATURES.inheritedSubnets) {
+      const { problem, remedy } = explainAddressShortage(this.view, network, this.ctx.time);
+      return `${problem}; ${remedy}`.slice(0, SHORT_TEXT_MAX);
+    }
     const leased = [...this.#leased.values()].filter((id) => id === network.id).length;
     return describeExhaustedNetwork(
       network,
-      this.view.networkHeld(network.id) + leased,
+      this.view.networkAddresses(network.id).size + leased,
       this.ctx.time,
     );
   }

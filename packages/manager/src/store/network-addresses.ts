@@ -9,36 +9,123 @@
  *       reserved addresses, nor those outside the network's range.
  *   N4. A task gets all its addresses or none. Otherwise it would be reachable under only some of
  *       its names.
+ *   N5. A network inherits the held and cooling addresses of the removed networks that it overlaps,
+ *       in either family. Only a virtual IP may take such a cooling address, if no other is free.
  */
 import {
   type AllocatableRange,
   countAddresses,
   getAllocatableRange,
 } from "@skein/common/address-range";
-import type { NetworkId } from "@skein/common/ids";
+import type { NetworkId, NodeId } from "@skein/common/ids";
 import { formatAddress, parseAddress, parseSubnet } from "@skein/common/ipv4";
+import { parseIpv6Subnet } from "@skein/common/ipv6";
 import type { OverlayNetwork, ReleasedAddress } from "@skein/common/model/network";
+import type { Task } from "@skein/common/model/task";
+import { isTerminal } from "@skein/common/model/task-state";
 import { ADDRESS_COOLDOWN_MS } from "./limits.ts";
+import { nodeName } from "./node-name.ts";
+import type { ClusterView } from "./view.ts";
 
-/** How many addresses of the network are available at `now`, given that `held` are in use. */
-export function countFreeAddresses(network: OverlayNetwork, held: number, now: number): number {
-  const resting = listQuarantinedAddresses(network, now).length;
-  return Math.max(0, countNetworkAddresses(network) - held - resting);
+export interface AddressUse {
+  /** When each address that cools down is free. Infinite while a removed network holds it. */
+  readonly withheld: ReadonlyMap<number, number>;
+  readonly free: number;
+  /** The times in `withheld` that are finite. */
+  readonly cooldowns: readonly number[];
+}
+
+export function getAddressUse(view: ClusterView, network: OverlayNetwork, now: number): AddressUse {
+  const { first, last, barred } = getNetworkAllocatableRange(network);
+  const own = view.networkAddresses(network.id);
+  const withheld = new Map<number, number>();
+
+  for (const other of [network, ...listRemovedNetworks(view)]) {
+    for (const shift of other === network ? [0] : listShifts(other, network)) {
+      const withhold = (address: number, until: number): void => {
+        const value = address + shift;
+        if (value < first || value > last || barred.has(value)) return;
+        if (other !== network && own.has(formatAddress(value))) return;
+        withheld.set(value, Math.max(until, withheld.get(value) ?? 0));
+      };
+      const base = parseSubnet(other.subnet)?.base ?? 0;
+      for (const { host, since } of listQuarantinedAddresses(other, now)) {
+        withhold(base + host, since + ADDRESS_COOLDOWN_MS);
+      }
+      const held = other === network ? [] : view.networkAddresses(other.id).keys();
+      for (const address of held) withhold(parseAddress(address) ?? 0, Infinity);
+    }
+  }
+
+  const free = Math.max(0, countNetworkAddresses(network) - own.size - withheld.size);
+  return { withheld, free, cooldowns: [...withheld.values()].filter(Number.isFinite) };
+}
+
+const removedNetworks = new WeakMap<readonly OverlayNetwork[], readonly OverlayNetwork[]>();
+
+function listRemovedNetworks(view: ClusterView): readonly OverlayNetwork[] {
+  const all = view.networks.list();
+  const removed = removedNetworks.get(all) ?? all.filter((row) => row.removedAt !== undefined);
+  removedNetworks.set(all, removed);
+  return removed;
+}
+
+/** For each family in which they share hosts: from an IPv4 address of `old` to its rival (N5). */
+function listShifts(old: OverlayNetwork, network: OverlayNetwork): readonly number[] {
+  const [from, to] = [old, network].map(({ subnet }) => parseSubnet(subnet));
+  const [from6, to6] = [old, network].map(({ subnet6 = "" }) => parseIpv6Subnet(subnet6));
+  if (!from || !to) return [];
+  const offsets = [from.base - to.base, ...(from6 && to6 ? [Number(from6.base - to6.base)] : [])];
+  return offsets
+    .filter((offset) => offset > -from.size && offset < to.size)
+    .map((offset) => offset + to.base - from.base);
+}
+
+/** For a network without a free address. `apply` stores this text, so a change needs a feature. */
+export function explainAddressShortage(view: ClusterView, network: OverlayNetwork, now: number) {
+  const { spec, subnet } = network;
+  const cooling = getAddressUse(view, network, now).cooldowns.length;
+  const full = `no address free in network ${spec.name} (${spec.range ?? subnet})`;
+  const wait =
+    cooling === 0 ? "" : `, ${cooling} in cooldown for up to ${ADDRESS_COOLDOWN_MS / 1000} s`;
+  const problem = `${full}: ${countNetworkAddresses(network) - cooling} in use${wait}`;
+
+  const related = [network, ...listRemovedNetworks(view)].filter(
+    (old) => listShifts(old, network).length > 0,
+  );
+  const lost = view.nodes
+    .list()
+    .find(({ id, status }) => status.state === "down" && findTaskOnNetworks(view, id, related));
+  if (lost === undefined) {
+    return { problem, remedy: `${cooling === 0 ? "" : "wait, or "}use a larger subnet` };
+  }
+  const name = nodeName(lost);
+  return {
+    problem: `${problem}; node ${name} is down, and keeps its addresses for up to 24 hours`,
+    remedy: `start ${name}, or remove it permanently: skein node rm --force ${name}`,
+  };
+}
+
+/** A task of the node that has not ended, and is on one of the networks. */
+export function findTaskOnNetworks(
+  view: ClusterView,
+  id: NodeId,
+  among: readonly OverlayNetwork[],
+) {
+  return view
+    .tasksOfNode(id)
+    .find((task) => !isTerminal(task.status.state) && among.some((row) => isOnNetwork(task, row)));
+}
+
+export function isOnNetwork({ networks = [] }: Task, { id }: OverlayNetwork): boolean {
+  return networks.some(({ networkId }) => networkId === id);
 }
 
 export function countNetworkAddresses(network: OverlayNetwork): number {
   return countAddresses(getNetworkAllocatableRange(network));
 }
 
-/** When the next released address may be reused, or undefined if no address is waiting for that. */
-export function nextAddressReusableAt(network: OverlayNetwork): number | undefined {
-  const [first, ...others] = network.resting;
-  if (first === undefined) return undefined;
-  const since = others.reduce((least, entry) => Math.min(least, entry.since), first.since);
-  return since + ADDRESS_COOLDOWN_MS;
-}
-
-/** Why a task waits, for `service ps`. */
+/** The text that commands before version 18 store. */
 export function describeExhaustedNetwork(
   network: OverlayNetwork,
   held: number,
@@ -52,7 +139,7 @@ export function describeExhaustedNetwork(
   );
 }
 
-export function listQuarantinedAddresses(
+function listQuarantinedAddresses(
   network: OverlayNetwork,
   now: number,
 ): readonly ReleasedAddress[] {
@@ -123,27 +210,27 @@ export function startAddressCooldown(
 /** An index from each address to its holder, across all networks. */
 export class AddressHolders {
   readonly #holders = new Map<string, string>();
-  readonly #counts = new Map<NetworkId, number>();
+  readonly #byNetwork = new Map<NetworkId, Map<string, string>>();
 
   holder(address: string): string | undefined {
     return this.#holders.get(address);
   }
 
-  held(network: NetworkId): number {
-    return this.#counts.get(network) ?? 0;
+  held(network: NetworkId): ReadonlyMap<string, string> {
+    return this.#byNetwork.get(network) ?? new Map();
   }
 
   take(network: NetworkId, address: string, holder: string): void {
-    if (!this.#holders.has(address)) this.#counts.set(network, this.held(network) + 1);
+    const held = this.#byNetwork.get(network) ?? new Map();
+    this.#byNetwork.set(network, held.set(address, holder));
     this.#holders.set(address, holder);
   }
 
   /** Only the holder can release: in one commit, the next holder's row may be written first. */
   release(network: NetworkId, address: string, holder: string): void {
-    if (this.#holders.get(address) !== holder) return;
-    this.#holders.delete(address);
-    const left = this.held(network) - 1;
-    if (left > 0) this.#counts.set(network, left);
-    else this.#counts.delete(network);
+    if (this.#holders.get(address) === holder) this.#holders.delete(address);
+    const held = this.#byNetwork.get(network);
+    if (held?.get(address) === holder) held.delete(address);
+    if (held?.size === 0) this.#byNetwork.delete(network);
   }
 }

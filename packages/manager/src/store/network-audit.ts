@@ -4,7 +4,12 @@
  */
 
 import { formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
-import { formatIpv6Subnet, ipv6Overlaps, parseIpv6Subnet } from "@skein/common/ipv6";
+import {
+  deriveIpv6Address,
+  formatIpv6Subnet,
+  ipv6Overlaps,
+  parseIpv6Subnet,
+} from "@skein/common/ipv6";
 import type { NetworkAddress, OverlayNetwork } from "@skein/common/model/network";
 import { getNetworkAllocatableRange } from "./network-addresses.ts";
 import { getTaskAddressRange } from "./subnets.ts";
@@ -13,6 +18,7 @@ import type { ClusterView } from "./view.ts";
 /** Checks N1, N3, U1 and the index of holders. */
 export function findNetworkViolations(view: ClusterView): readonly string[] {
   const networks = view.networks.list();
+  const current = networks.filter(({ removedAt }) => removedAt === undefined);
   const live = view.services.list().filter(({ removed }) => removed !== true);
   const attached = view.nodes.list().flatMap(({ attachments = [] }) => attachments);
   const held = [
@@ -22,15 +28,17 @@ export function findNetworkViolations(view: ClusterView): readonly string[] {
   ];
   const subnets = [
     getTaskAddressRange(view.cluster?.taskPool ?? ""),
-    ...networks.map((network) => network.subnet),
+    ...current.map((network) => network.subnet),
   ]
     .flatMap((cidr) => parseSubnet(cidr) ?? [])
     .toSorted((a, b) => a.base - b.base);
-  const names = networks
-    .filter((network) => network.removedAt === undefined)
-    .map(({ spec }) => spec.name);
+  const names = current.map(({ spec }) => spec.name);
+  const addresses = held.flatMap(({ networkId, address }) => [
+    address,
+    deriveIpv6Address(view.networks.get(networkId) ?? {}, address) ?? [],
+  ]);
   return [
-    ...repeated(held.map(({ address }) => address)).map((address) => `address ${address} twice`),
+    ...repeated(addresses.flat()).map((address) => `address ${address} twice`),
     ...repeated(names).map((name) => `network name ${name} twice`),
     ...repeated(networks.map(({ vni }) => String(vni))).map((vni) => `network ${vni} twice`),
     ...subnets
@@ -38,12 +46,15 @@ export function findNetworkViolations(view: ClusterView): readonly string[] {
       .map((subnet) => `subnet ${formatSubnet(subnet)} overlaps with the next`),
     ...held.flatMap((address) => strayAddress(view, address)),
     ...networks
-      .filter(({ id }) => view.networkHeld(id) !== held.filter((h) => h.networkId === id).length)
-      .map(({ id }) => `network ${id} counts ${view.networkHeld(id)} addresses wrongly`),
+      .filter(
+        ({ id }) =>
+          view.networkAddresses(id).size !== held.filter((h) => h.networkId === id).length,
+      )
+      .map(({ id }) => `network ${id} counts its addresses wrongly`),
     ...attached
       .filter(({ networkId }) => !isAttachable(view.networks.get(networkId)))
       .map(({ name }) => `container ${name} is on a network that is removed or not attachable`),
-    ...ipv6Faults(networks),
+    ...ipv6Faults(current),
   ];
 }
 
@@ -51,7 +62,6 @@ function isAttachable(network: OverlayNetwork | undefined): boolean {
   return network?.spec.attachable === true && network.removedAt === undefined;
 }
 
-/** IPv6 addresses derive from IPv4 addresses, so they are unique if the subnets are disjoint. */
 function ipv6Faults(networks: readonly OverlayNetwork[]): readonly string[] {
   const subnets = networks
     .flatMap(({ subnet6 }) => parseIpv6Subnet(subnet6 ?? "") ?? [])

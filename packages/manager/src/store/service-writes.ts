@@ -211,7 +211,7 @@ export function assignVips(
   const held = old?.vips ?? [];
   const retained = held.filter(({ networkId }) => wanted.includes(networkId));
   const missing = wanted.filter((id) => !retained.some(({ networkId }) => networkId === id));
-  const taken = draft.takeNetworkAddresses(missing);
+  const taken = draft.takeNetworkAddresses(missing, true);
   if (!taken.ok) return addressesExhausted(taken.error);
   draft.releaseNetworkAddresses(held.filter((vip) => !retained.includes(vip)));
   const all = [...retained, ...taken.value];

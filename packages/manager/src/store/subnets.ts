@@ -5,7 +5,7 @@
  *
  * Invariants:
  *   U1. Network subnets are disjoint from each other and from the task addresses, so an address has
- *       one holder in the whole cluster. A removed network counts while its row exists.
+ *       one holder in the whole cluster. Only a removed network may overlap another (N5).
  *   U2. The lowest free subnet is chosen, so the result depends only on the state.
  */
 import {
@@ -48,7 +48,7 @@ export interface AddressSpace {
   readonly plane: "loopback" | "rootless" | "kernel";
   /** The prefix length of a subnet that is not requested. */
   readonly subnetBits?: number | undefined;
-  /** Includes removed networks (U1). */
+  /** Those that the subnet must not overlap. */
   readonly networks: readonly OverlayNetwork[];
 }
 

@@ -5,7 +5,7 @@
  * (`deriveIpv6Address`) and shares its holder and its cool-down.
  *
  * Invariants, as for IPv4 (subnets.ts):
- *   I1. Subnets of networks, including removed networks, are disjoint.
+ *   I1. Subnets of networks that are not removed are disjoint.
  *   I2. The lowest free subnet is chosen, so the result depends only on the state.
  */
 import type { Ipv6Subnet } from "@skein/common/ipv6";

@@ -166,7 +166,7 @@ export class StoreTables implements StoreView {
     const id = this.#networkNames.get(name);
     return id === undefined ? undefined : this.#networks.get(id);
   }
-  networkHeld(id: NetworkId): number {
+  networkAddresses(id: NetworkId): ReadonlyMap<string, string> {
     return this.#networkHolders.held(id);
   }
   networkAddressHolder(address: string): string | undefined {

@@ -76,8 +76,8 @@ export interface ClusterView {
   networkByName(name: string): OverlayNetwork | undefined;
   /** How many addresses of the cluster's pool tasks and services hold. */
   readonly addressesHeld: number;
-  /** How many of the network's addresses tasks, services and containers hold. */
-  networkHeld(id: NetworkId): number;
+  /** The network's addresses that are held, each with its holder. In no particular order. */
+  networkAddresses(id: NetworkId): ReadonlyMap<string, string>;
 }
 
 export type TableName =

@@ -12,7 +12,7 @@ const REASONS_MAX = 5;
 /** A health check's output may differ at every run, so a new one is printed at most this often. */
 const SLOW_START_PAUSE_MS = 60_000;
 /** For these causes the service lists a problem, which has a remedy. */
-const REMEDIED = ["no-node", "limits-unsupported", "majority"];
+const REMEDIED = ["no-node", "no-address", "limits-unsupported", "majority"];
 /** These waits are part of an ordinary rollout, so they need no remedy. */
 const AWAITED = ["dependency", "running-job", "node-down"];
 

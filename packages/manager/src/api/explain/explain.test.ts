@@ -148,7 +148,7 @@ describe("explain", () => {
       ...classifyProblem("crash-loop", "web"),
       object: "service web",
       problem: "web.1 failed 4 times in a row: task: non-zero exit (1)",
-      remedy: "skein logs web",
+      remedy: "check node w2, since it fails only there: skein logs web",
       failures: 4,
     };
     const loops = explainObject(cluster.context, "web");

@@ -27,6 +27,7 @@ import {
 } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
+import { explainAddressWait } from "../../leader/orchestrator/address-budget.ts";
 import { findFailingNode } from "../../leader/orchestrator/failing-node.ts";
 import { getRestartCondition } from "../../leader/orchestrator/restart-policy.ts";
 import { findFailureReason, getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
@@ -63,7 +64,7 @@ export function findServiceProblems(
   });
   const issues = [
     ...findHeldIssue(view, service),
-    ...findUpdateIssue(view, service),
+    ...findUpdateIssue(view, service, now),
     ...mergeByRemedy(found).map((issue) => addFailingNode(view, service, issue)),
     ...findStartIssue(view, service, now),
   ].map((issue) =>
@@ -110,8 +111,8 @@ function findStartIssue(view: ClusterView, service: Service, now: StoreTime): re
   return [{ kind: "task-not-serving", problem: slow.text, remedy: slow.remedy }];
 }
 
-function findUpdateIssue(view: ClusterView, service: Service): readonly Issue[] {
-  const { wait } = getSlotsRollout(view, service);
+function findUpdateIssue(view: ClusterView, service: Service, now: StoreTime): readonly Issue[] {
+  const wait = getSlotsRollout(view, service).wait ?? explainAddressWait(view, service, now);
   if (wait !== undefined) return [{ kind: "update-waiting", ...wait }];
 
   const { spec, updateStatus } = service;

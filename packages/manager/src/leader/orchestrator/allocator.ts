@@ -12,11 +12,7 @@ import { subnetReusableAt } from "../../store/apply/networks.ts";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
-import {
-  countFreeAddresses,
-  countNetworkAddresses,
-  nextAddressReusableAt,
-} from "../../store/network-addresses.ts";
+import { countNetworkAddresses, getAddressUse } from "../../store/network-addresses.ts";
 import { getTaskAddressRange } from "../../store/subnets.ts";
 import { isActiveTask } from "../../store/task-writes.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -38,28 +34,31 @@ export function allocateAddresses(context: ControllerContext): ControllerDecisio
 function allocateWaiting({ view, now }: ControllerContext): ControllerDecision {
   const free = new Map<NetworkId, number>();
   const left = (network: OverlayNetwork) =>
-    free.get(network.id) ?? countFreeAddresses(network, view.networkHeld(network.id), now);
+    free.get(network.id) ?? getAddressUse(view, network, now).free;
   const taskIds: TaskId[] = [];
   const freeInPool = countPoolAddresses(view) - view.addressesHeld;
-  let again: StoreTime | undefined;
   for (const task of view.pendingTasks()) {
     if (taskIds.length >= freeInPool) break;
     const networks = listAwaitedNetworks(task).map((id) => view.networks.get(id));
     if (networks.length === 0) continue;
-    const known = networks.filter((network) => network !== undefined);
+    const known = networks.flatMap((row) => (row && row.removedAt === undefined ? row : []));
     if (known.length < networks.length) continue;
-    const full = known.filter((network) => left(network) === 0);
-    for (const network of full) again = earlierDeadline(again, cooldownEnd(network));
-    if (full.length > 0) continue;
+    for (const network of known) free.set(network.id, left(network));
+    if (known.some((network) => left(network) === 0)) continue;
     for (const network of known) free.set(network.id, left(network) - 1);
     taskIds.push(task.id);
   }
   const commands = batchCommands(taskIds, (batch) => ({ kind: "allocate-tasks", taskIds: batch }));
+  const again = view.networks
+    .list()
+    .flatMap((row) => (free.get(row.id) === 0 ? getAddressUse(view, row, now).cooldowns : []))
+    .map(storeTime)
+    .reduce<StoreTime | undefined>(earlierDeadline, undefined);
   return again === undefined ? { commands } : { commands, again };
 }
 
 /** Deletes the oldest ended task of each slot in a range that is short of addresses. */
-function reclaimAddresses({ view }: ControllerContext): readonly Command[] {
+function reclaimAddresses({ view, now }: ControllerContext): readonly Command[] {
   const waiting = view.pendingTasks().filter(isWaiting);
   const isShort = (size: number, needed: number): boolean =>
     needed + Math.floor(size * ADDRESS_RESERVE_SHARE) > size;
@@ -69,8 +68,11 @@ function reclaimAddresses({ view }: ControllerContext): readonly Command[] {
     awaited.set(id, (awaited.get(id) ?? 0) + 1);
   const short = new Set<NetworkId>();
   for (const network of view.networks.list()) {
-    const needed = view.networkHeld(network.id) + (awaited.get(network.id) ?? 0);
-    if (isShort(countNetworkAddresses(network), needed)) short.add(network.id);
+    // One address is always kept free, because an update waits for it (address-budget.ts).
+    const { free, cooldowns } = getAddressUse(view, network, now);
+    const size = countNetworkAddresses(network);
+    const needed = size - free - cooldowns.length + (awaited.get(network.id) ?? 0);
+    if (needed >= size || isShort(size, needed)) short.add(network.id);
   }
   if (!isPoolShort && short.size === 0) return [];
   const holdsShortAddress = ({ address, networks = [] }: Task): boolean =>
@@ -91,20 +93,15 @@ function isWaiting(task: Task): boolean {
   return task.status.state === "new" && isActiveTask(task);
 }
 
-function listAwaitedNetworks(task: Task): readonly NetworkId[] {
+export function listAwaitedNetworks(task: Task): readonly NetworkId[] {
   return isWaiting(task) ? (task.spec.networks ?? []).map(({ networkId }) => networkId) : [];
-}
-
-function cooldownEnd(network: OverlayNetwork): StoreTime | undefined {
-  const end = nextAddressReusableAt(network);
-  return end === undefined ? undefined : storeTime(end);
 }
 
 function forgetRemoved({ view, now }: ControllerContext): ControllerDecision {
   const commands: Command[] = [];
   let again: StoreTime | undefined;
   for (const { id: networkId, removedAt, resting } of view.networks.list()) {
-    if (removedAt === undefined || view.networkHeld(networkId) > 0) continue;
+    if (removedAt === undefined || view.networkAddresses(networkId).size > 0) continue;
     const until = storeTime(subnetReusableAt(resting, removedAt));
     if (until <= now) commands.push({ kind: "forget-network", networkId });
     else again = earlierDeadline(again, until);

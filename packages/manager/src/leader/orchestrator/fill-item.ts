@@ -80,8 +80,9 @@ export function waitForPredecessors(
   { view, now }: ControllerContext,
   service: Service,
   before: readonly (Task | undefined)[],
+  isStopFirst = getUpdateConfig(service).order === "stop-first",
 ): { readonly startAt?: StoreTime } {
-  if (getUpdateConfig(service).order !== "stop-first") return {};
+  if (!isStopFirst) return {};
   const stopTimes = before.flatMap((task) =>
     task !== undefined && delaysSuccessor(view, task) ? [getStopMs(view, task)] : [],
   );

@@ -149,12 +149,14 @@ export function listSpareHistory(
   if (tasks <= view.slotsOfService(service.id).length) return [];
   // Restart attempts are counted from the history.
   const attempts = getMaxAttempts(service.spec.task) || (getDefaultRetries(service.spec) ?? 0);
-  const keepMax = Math.max(keep, attempts);
   return [...groupPreviousTasks(view, service).values()].map((left) => {
     const dead = left.filter((task) => isTerminal(task.status.state) && task.desired !== "remove");
-    if (dead.length <= keepMax) return [];
-    const evidence = [updateEvidence(service, dead), healthEvidence(service, dead)];
-    return dead.slice(0, dead.length - keepMax).filter((task) => !evidence.includes(task));
+    if (dead.length <= keep) return [];
+    const counted = dead.filter(
+      ({ status }, at) => at >= dead.length - attempts && hasExitedOnItsOwn(status.state),
+    );
+    const evidence = [updateEvidence(service, dead), healthEvidence(service, dead), ...counted];
+    return dead.slice(0, dead.length - keep).filter((task) => !evidence.includes(task));
   });
 }
 

@@ -62,7 +62,9 @@ export function getSlotRollout(view: ClusterView, service: Service, at: SlotStat
     return blocked(cause, task, getDisplayError(task.status) ?? "");
   }
   if (slot.failures > 0) return checkFailures(view, service, at, slot.failures);
-  return { state: "progressing", until: getStartDeadline(view, service, at, task) };
+  const { state, error: reason = "" } = task.status;
+  const wait = state === "new" ? { why: { cause: "no-address", reason } as const } : {};
+  return { state: "progressing", until: getStartDeadline(view, service, at, task), ...wait };
 }
 
 /** A job's wait for a silent node has a deadline, and then the job goes on elsewhere. */

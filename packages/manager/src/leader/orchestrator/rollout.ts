@@ -16,6 +16,7 @@ import type { StoreTime } from "@skein/common/time";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDependencyWait } from "../scheduler/dependencies.ts";
 import { explainMigrationStartWait } from "../scheduler/migrations.ts";
+import { explainAddressWait } from "./address-budget.ts";
 import {
   listAwaitedJobTasks,
   listUnmetDependencies,
@@ -70,6 +71,9 @@ function decideCurrent(context: Context, service: Service): SpecRollout {
   // That wait ends by itself, and must not fail the migration's deployment.
   const wait = rollout.cause === "no-node" ? explainMigrationStartWait(view, service) : undefined;
   if (wait) return { ...rollout, state: "progressing", cause: "dependency", reason: wait };
+
+  const shortage = rollout.cause === "updating" && explainAddressWait(view, service, now);
+  if (shortage) return { ...rollout, cause: "no-address", reason: shortage.problem };
 
   if (now <= until) return rollout;
   return { cause: "slow-start", reason: "a task takes too long to start", ...rollout, ...BLOCKED };

@@ -24,6 +24,7 @@ import {
 } from "../../limits.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import { getDisplayError } from "../../store/display-text.ts";
+import { ADDRESS_COOLDOWN_MS } from "../../store/limits.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -97,7 +98,7 @@ export function getUpdatePhase(
   if (isOver) return { kind: "settled", since: storeTime(task.stateSince) };
   if (isServingOrBusy(task)) return { kind: "settled", since: getServingSince(task) };
 
-  const until = storeTime(Math.max(getDeadline(service, task), getHeldDeadline(state, task)));
+  const until = getDeadline(service, state, task);
   if (until > now) return { kind: "waiting", until };
   // A task that got stuck in an earlier attempt is replaced when the user resends the update.
   return isCurrentAttempt(service, task) ? { kind: "failed", task } : { kind: "stale" };
@@ -164,10 +165,12 @@ export function getServingSince({ servingSince, runningSince, stateSince }: Task
   return storeTime(servingSince ?? runningSince ?? stateSince);
 }
 
-function getDeadline(service: Service, task: Task): StoreTime {
+function getDeadline(service: Service, state: SlotState, task: Task): StoreTime {
   // A task that leaves the rotation late in a long trial gets its time to return, too.
   const trialMs = task.servingSince === undefined ? 0 : (service.trial?.durationMs ?? 0);
-  return storeTime(task.stateSince + trialMs + getTimeoutMs(service, task));
+  const own = task.stateSince + trialMs + getTimeoutMs(service, task);
+  const cooldownMs = task.status.state === "new" ? ADDRESS_COOLDOWN_MS : 0;
+  return storeTime(Math.max(own, getHeldDeadline(state, task)) + cooldownMs);
 }
 
 /**

@@ -40,9 +40,10 @@ import { batchCommands } from "../../store/in-batches.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import { isPreviousUnproven } from "../deployments/changes.ts";
 import { isServiceHeldBySet } from "../volumes/sets/holds.ts";
+import { AddressBudget } from "./address-budget.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
 import { findMajorityMargin, type MajorityMargin } from "./majority.ts";
-import { selectReplaceable } from "./replaceable.ts";
+import { type ReplaceableSlots, selectReplaceable, type UpdateContext } from "./replaceable.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
 import { decideTrial } from "./trial.ts";
 import { describeEvidence } from "./trial-evidence.ts";
@@ -62,12 +63,13 @@ const UPDATE_STANDBY_MS_DEFAULT = getLabelDefault("skein.update.standby");
 const cache = createServiceCache();
 
 export function superviseUpdates(context: ControllerContext): ControllerDecision {
+  const run = { addresses: new AddressBudget(context), ...context };
   return decideChangedServices(cache, context, (service) =>
-    service.removed === true ? { commands: [] } : superviseService(context, service),
+    service.removed === true ? { commands: [] } : superviseService(run, service),
   );
 }
 
-function superviseService(context: ControllerContext, service: Service): ControllerDecision {
+function superviseService(context: UpdateContext, service: Service): ControllerDecision {
   // Changing a job starts a new run instead of replacing tasks (job.ts).
   if (isJob(service.spec.mode)) return { commands: [] };
   const state = service.updateStatus?.state;
@@ -84,7 +86,7 @@ function superviseService(context: ControllerContext, service: Service): Control
 }
 
 function proceed(
-  context: ControllerContext,
+  context: UpdateContext,
   service: Service,
   slots: readonly SlotProgress[],
 ): ControllerDecision {
@@ -106,7 +108,7 @@ function proceed(
 }
 
 function superviseTrial(
-  context: ControllerContext,
+  context: UpdateContext,
   service: Service,
   trial: Trial,
   slots: readonly SlotProgress[],
@@ -144,7 +146,7 @@ function hasOldTask({ view }: ControllerContext, service: Service): boolean {
  * restart supervisor is about to give them a task of the new version.
  */
 function begin(
-  context: ControllerContext,
+  context: UpdateContext,
   service: Service,
   slots: readonly SlotProgress[],
 ): ControllerDecision {
@@ -195,7 +197,7 @@ function countBusySlots(
 
 /** Replaces as many stale slots as `parallelism` leaves room for (O9), up to `limit`. */
 function replaceStale(
-  context: ControllerContext,
+  context: UpdateContext,
   service: Service,
   slots: readonly SlotProgress[],
   limit = slots.length,
@@ -206,8 +208,9 @@ function replaceStale(
   const isUnbounded = parallelism === 0 || order === "blue-green";
   const free = isUnbounded ? stale.length : Math.max(0, parallelism - busy);
   const margin = findMajorityMargin(context.view, service, context.now);
-  const room = { limit: Math.min(free, limit), margin };
-  const { states, stuck } = selectReplaceable(context, service, stale, room);
+  const room = { limit: Math.min(free, limit), margin, isBusy: busy > 0 };
+  const selected = selectReplaceable(context, service, stale, room);
+  const { states, stuck } = selected;
   const again = earlierDeadline(earlierDeadline(changesAt, stuck?.again), margin?.again);
 
   const isIdle = states.length === 0 && busy === 0;
@@ -223,7 +226,7 @@ function replaceStale(
     return { commands: [stopUpdate(context, service, phase.task, why)] };
   }
 
-  const commands = replaceSlots(context, service, states);
+  const commands = replaceSlots(context, service, selected);
   return again === undefined ? { commands } : { commands, again };
 }
 
@@ -320,13 +323,15 @@ const REASON = "updated";
 function replaceSlots(
   context: ControllerContext,
   service: Service,
-  states: readonly SlotState[],
+  { states, stopFirst }: ReplaceableSlots,
 ): readonly Command[] {
-  const isStopFirst = getUpdateConfig(service).order === "stop-first";
-  const ends = isStopFirst ? states.flatMap(({ task }) => buildShutdownItems(task, REASON)) : [];
-  const fills = states.map(({ slot, task, others }) => {
+  const isStopFirst = (state: SlotState): boolean =>
+    getUpdateConfig(service).order === "stop-first" || stopFirst?.has(state) === true;
+  const ends = states.filter(isStopFirst).flatMap(({ task }) => buildShutdownItems(task, REASON));
+  const fills = states.map((state) => {
+    const { slot, task, others } = state;
     const successor = { taskId: taskId(context.newId()), failures: 0, reason: REASON };
-    const waits = waitForPredecessors(context, service, [task, ...others()]);
+    const waits = waitForPredecessors(context, service, [task, ...others()], isStopFirst(state));
     return buildFillSlotItem(service, slot, { ...successor, ...waits });
   });
   const { id: serviceId } = service;

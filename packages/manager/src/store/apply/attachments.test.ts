@@ -46,7 +46,7 @@ describe("set-attachments", () => {
     attach(bench, []);
     const { view } = bench.store;
     expect(view.nodes.get(nodeId("n1"))).not.to.have.property("attachments");
-    expect(view.networkHeld(SHARED)).to.equal(0);
+    expect(view.networkAddresses(SHARED).size).to.equal(0);
     expect(view.networks.get(SHARED)?.resting).to.have.length(3);
   });
 
@@ -123,6 +123,6 @@ describe("set-attachments", () => {
     const copy = createStore();
     copy.restore(logIndex(bench.store.view.index), bench.store.snapshot());
     expect(copy.digest()).to.equal(bench.store.digest());
-    expect(copy.view.networkHeld(SHARED)).to.equal(1);
+    expect(copy.view.networkAddresses(SHARED).size).to.equal(1);
   });
 });

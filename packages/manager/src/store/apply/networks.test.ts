@@ -98,7 +98,7 @@ describe("networks", () => {
       { networkId: "blue", address: "10.65.128.2" },
     ]);
     expect(update(on("web", ["red"]))).to.equal("accepted");
-    expect(bench.store.view.networkHeld(networkId("blue"))).to.equal(0);
+    expect(bench.store.view.networkAddresses(networkId("blue")).size).to.equal(0);
   });
 
   it("report at once that no address is free, and take no pool address for it", () => {
@@ -108,7 +108,7 @@ describe("networks", () => {
     const last = task(bench, "t5");
     expect(last?.status.state).to.equal("new");
     expect(last?.status.error).to.equal(
-      "no address free in network blue (10.65.128.0/29): 5 in use",
+      "no address free in network blue (10.65.128.0/29): 5 in use; use a larger subnet",
     );
     expect(last).not.to.have.property("address");
     const refused = bench.say(createService("api", on("api", ["blue"])));
@@ -143,7 +143,7 @@ describe("networks", () => {
     expect(bench.say(command)).to.equal("accepted; t6: does not wait");
   });
 
-  it("are removed only when unused, and free their subnet after the cool-down", () => {
+  it("are removed only when unused, and are forgotten after the cool-down", () => {
     const bench = withBlue();
     bench.run(createService("web", on("web", ["blue"])));
     const remove = { kind: "remove-network", networkId: networkId("blue") } as const;
@@ -152,7 +152,6 @@ describe("networks", () => {
     expect(bench.say(remove, { time: 5000 })).to.equal("accepted");
     expect(bench.say(remove)).to.equal("network-not-found: network blue not found");
     expect(bench.say(createService("api", on("api", ["blue"])))).to.match(/^network-not-found/);
-    expect(create(bench, "again", { subnet: "10.65.128.0/29" })).to.match(/addresses still rest$/);
     const forget = { kind: "forget-network", networkId: networkId("blue") } as const;
     expect(bench.say(forget)).to.equal("accepted; blue: addresses rest");
     expect(decide(bench, 5000)).to.deep.equal({ commands: [], again: 5000 + COOLDOWN });

@@ -71,6 +71,29 @@ function toAnyPort(targets: string): readonly string[] {
   return ["tcp", "udp"].map((protocol) => `10.65.130.200 . ${protocol} : ${targets}`);
 }
 
+describe("rules while a task of a removed network stops", () => {
+  const on = (name: string, at: number, cidr: string, subnet6: string) =>
+    task(name, at, {
+      networks: [{ networkId: networkId(name), address: `10.65.130.${at}`, subnet: cidr, subnet6 }],
+    });
+
+  it("do not connect two networks inside its subnet, and have no ranges that overlap", () => {
+    const tasks = [
+      on("left", 2, "10.65.130.0/28", "fd00:1::/64"),
+      on("old", 40, "10.65.130.0/24", "fd00:1::/48"),
+      on("right", 18, "10.65.130.16/28", "fd00:1:0:1::/64"),
+    ];
+    expect(elements("ways", { tasks })).to.deep.equal([
+      "10.65.130.0/28 . 10.65.130.0/28",
+      "10.65.130.16/28 . 10.65.130.16/28",
+    ]);
+    expect(elements("ways", { tasks }, buildIpv6Rules)).to.deep.equal([
+      "fd00:1::/64 . fd00:1::/64",
+      "fd00:1:0:1::/64 . fd00:1:0:1::/64",
+    ]);
+  });
+});
+
 describe("rules of an inner network on the loopback plane", () => {
   const node = { ...INPUT.node, isInner: true, isRelaying: true } as const;
   const backends = API.backends.map((backend) => ({ ...backend, framed: true as const }));

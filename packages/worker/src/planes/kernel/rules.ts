@@ -14,7 +14,7 @@
  * N7. Only nodes send to a tunnel. A task's datagram would leave with its node's address.
  */
 
-import { deriveIpv6Address } from "@skein/common/ipv6";
+import { deriveIpv6Address, listInnermostSubnets } from "@skein/common/ipv6";
 import type { NetworkAddress } from "@skein/common/model/network";
 import {
   listAddressedTasks,
@@ -147,7 +147,7 @@ function buildNftTaskSets(input: NftRulesInput): readonly string[] {
     .map(({ taskId }) => `"${taskInterfaceName(node.id, taskId)}"`);
   const encrypted = listEncryptedNetworks(input).flatMap(({ subnet = [] }) => subnet);
   return [
-    ...formatNftSet("set sealed", "type ipv4_addr; flags interval", [...new Set(encrypted)]),
+    ...formatNftSet("set sealed", "type ipv4_addr; flags interval; auto-merge", encrypted),
     ...formatNftSet("set holders", "type ifname . ipv4_addr", named),
     ...formatNftSet("set own", "type ipv4_addr", own),
     ...formatNftSet(
@@ -157,7 +157,8 @@ function buildNftTaskSets(input: NftRulesInput): readonly string[] {
     ),
     ...formatNftSet("set inner", "type ifname", inner),
     ...formatNftSet("set ways", "type ipv4_addr . ipv4_addr; flags interval", [
-      ...listSubnets(input).map((subnet) => `${subnet} . ${subnet}`),
+      // A removed network may overlap others. nft refuses that, and a merge would connect them.
+      ...listInnermostSubnets(listSubnets(input)).map((subnet) => `${subnet} . ${subnet}`),
       ...listLinkLocal(input).flatMap(({ subnet, address }) => [
         `${subnet} . ${address}`,
         `${address} . ${subnet}`,
