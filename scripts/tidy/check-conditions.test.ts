@@ -48,9 +48,7 @@ describe("tidy: the conditions of a function", () => {
     expect(check(`class A { m() { ${IF.repeat(21)} } }`)).to.deep.equal(["line 1: 21, at most 19"]);
   });
 
-  it("are unbounded in a frozen file, and in the supervision of deployments", () => {
-    for (const path of [FROZEN, "packages/manager/src/leader/deployments/judge.ts"]) {
-      expect(check(toFunction(IF.repeat(31)), path)).to.deep.equal([]);
-    }
+  it("are unbounded in a frozen file", () => {
+    expect(check(toFunction(IF.repeat(31)), FROZEN)).to.deep.equal([]);
   });
 });

@@ -1,7 +1,7 @@
 /** Bounds the conditions of a function. A bound on lines alone rewards packing them. */
 import ts from "@typescript/typescript6";
 import type { Finding } from "./finding.ts";
-import { CONDITIONS_EXEMPT_FOLDER, FUNCTION_CONDITIONS_MAX } from "./rules.ts";
+import { FUNCTION_CONDITIONS_MAX } from "./rules.ts";
 
 const OPERATORS: ReadonlySet<ts.SyntaxKind> = new Set([
   ts.SyntaxKind.AmpersandAmpersandToken,
@@ -15,7 +15,7 @@ export function checkConditions(
   frozenFiles: ReadonlySet<string>,
 ): readonly Finding[] {
   const path = source.fileName;
-  if (frozenFiles.has(path) || path.startsWith(CONDITIONS_EXEMPT_FOLDER)) return [];
+  if (frozenFiles.has(path)) return [];
 
   const findings: Finding[] = [];
   const visit = (node: ts.Node): void => {

@@ -4,8 +4,6 @@
 export const FUNCTION_LINES_MAX = 60;
 /** Each `if`, `?:`, loop, `&&`, `||` and `??` is a case that the reader must keep in mind. */
 export const FUNCTION_CONDITIONS_MAX = 19;
-/** Its decisions need explicit phases. Smaller functions alone would not make them clear. */
-export const CONDITIONS_EXEMPT_FOLDER = "packages/manager/src/leader/deployments/";
 /** A file has one subject. Length alone is no reason to split it. */
 export const FILE_LINES_MAX = 600;
 export const TEST_FILE_LINES_MAX = 800;

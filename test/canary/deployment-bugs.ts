@@ -46,9 +46,9 @@ export const DEPLOYMENT_BUGS: readonly PlantedBug[] = [
     name: "a superseded deployment is no longer supervised",
     edits: [
       {
-        file: `${LEADER}/deployments/controller.ts`,
-        from: "if (!superseded) continue;",
-        to: "continue;",
+        file: `${LEADER}/deployments/phases.ts`,
+        from: 'step.kind === "wait" ? observeSuperseded(state) : undefined',
+        to: "step.kind === undefined ? observeSuperseded(state) : undefined",
       },
     ],
     why: "a bad version stays for as long as the next deployment's migration runs",

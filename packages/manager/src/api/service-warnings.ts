@@ -8,8 +8,8 @@ import {
 } from "@skein/common/model/labels/check";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { acceptsLoss, listReportedMounts } from "../backups/mount-list.ts";
-import { listEndedProtections } from "../leader/deployments/protections.ts";
 import { listActiveServices } from "../leader/orchestrator/slot-state.ts";
+import { listEndedProtections } from "../leader/protections.ts";
 import { listJoinedMachineWarnings } from "../leader/scheduler/joined-machines.ts";
 import { listJoinedPortNotices } from "../leader/scheduler/joined-ports.ts";
 import { coversAll, getOffsitePlan } from "../leader/volumes/sets/coverage.ts";

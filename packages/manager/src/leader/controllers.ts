@@ -7,7 +7,7 @@
 import type { ControllerFunction } from "../store/decision.ts";
 import { isSessionChange } from "../store/session-change.ts";
 import type { RowChange } from "../store/view.ts";
-import { superviseDeployments } from "./deployments/controller.ts";
+import { superviseDeployments } from "./deployments/phases.ts";
 import { allocateAddresses } from "./orchestrator/allocator.ts";
 import { runScheduledJobs } from "./orchestrator/cron.ts";
 import { releaseHeldChanges } from "./orchestrator/dependencies.ts";

@@ -14,7 +14,7 @@ import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
 import type { Task } from "@skein/common/model/task";
-import { listEndedProtections } from "../../leader/deployments/protections.ts";
+import { listEndedProtections } from "../../leader/protections.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import { getJobPosition } from "../../store/job-times.ts";
 import { nodeName } from "../../store/node-name.ts";

@@ -1,118 +1,24 @@
 /** The outcome of a deployment on servers, and the automatic rollback of a failed one. */
 import { must } from "@skein/common/assert";
-import { secretId } from "@skein/common/ids";
 import { expect } from "chai";
-import { superviseDeployments } from "../../leader/deployments/controller.ts";
-import { DeploymentWatcher, needsWatcher } from "../../leader/deployments/watcher.ts";
+import { superviseDeployments } from "../../leader/deployments/phases.ts";
 import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
 import { findDeploymentProblems } from "../status/deployment-problems.ts";
 import { findPastFailures } from "../status/past-failures.ts";
 import { findServiceProblems } from "../status/service-problems.ts";
-import { program, type Services, SmallStack, shop } from "./small-stack.testing.ts";
-
-const START_FIRST = { deploy: { replicas: 3, update_config: { order: "start-first" } } };
-const PAUSES = { deploy: { update_config: { failure_action: "pause" } } };
-const NO_RESTART = { restart: "no" };
-const DATA = { volumes: ["data:/data"] };
-const NOWHERE = { deploy: { placement: { constraints: ["node.hostname==none"] } } };
-
-const PUBLISHED = { ports: ["80:80"] };
-
-function app(version: number, web: object = {}, worker: object = {}): Services {
-  return { web: program(version, { ...PUBLISHED, ...web }), worker: program(version, worker) };
-}
-
-class Stack extends SmallStack {
-  /** Whether `GET /` succeeds, given the versions that run. */
-  answers: (state: string) => boolean = () => true;
-  isUntouched = false;
-  probes = 0;
-  startsTasks = true;
-  readonly #watcher = new DeploymentWatcher();
-
-  constructor(historyLimit?: number) {
-    super(historyLimit);
-    for (const name of ["old", "new"]) {
-      const spec = { name, labels: {}, data: { key: "k", box: new Uint8Array(1) } };
-      this.apply({ kind: "create-secret", secretId: secretId(name), spec });
-    }
-  }
-  override oblige(): void {
-    if (this.startsTasks) super.oblige();
-  }
-  override deploy(services: Services, more: object = {}) {
-    const secrets = { old: { external: true }, new: { external: true } };
-    return super.deploy(services, { volumes: { data: {} }, secrets, ...more });
-  }
-  /** From here on, the leader watches a site without visitors. */
-  watchSite(answers: Stack["answers"]): this {
-    const before = { requests: 5, failures: 0 };
-    this.siteEntries = [{ port: 80, before, wasUp: true, isProbed: true, hasLongPolls: false }];
-    this.answers = answers;
-    return this;
-  }
-  /** Polls twice a second, as the leader does. */
-  pass(seconds: number): this {
-    for (let poll = 0; poll < 2 * seconds && needsWatcher(this.view); poll += 1) {
-      const effects = this.#watcher.poll(this.context, { tasks: new Map(), entries: new Map() });
-      for (const command of effects.commands) this.apply(command);
-      for (const { done } of effects.probes) done(this.answers(this.state) ? "answered" : "failed");
-      for (const { services, toCommand } of effects.volumeChecks)
-        this.apply(toCommand(services.map(() => this.isUntouched)));
-      this.probes += effects.probes.length;
-      this.advance(500);
-      this.converge();
-    }
-    return this;
-  }
-  finish(): this {
-    if (this.siteEntries.length > 0 || this.isUntouched) this.pass(180);
-    for (let minute = 0; minute < 3; minute += 1) this.wait();
-    return this;
-  }
-  release(services: Services, more?: object): this {
-    this.deploy(services, more);
-    if ("migrate" in services) this.end("migrate", "complete");
-    return this.finish();
-  }
-  /** Ends the service's newest task. */
-  crash(key: string): this {
-    const newest = this.running(key).toSorted((a, b) => b.taskIndex - a.taskIndex)[0];
-    this.report(must(newest, key).id, { state: "failed", error: "exit 1" });
-    this.converge();
-    return this;
-  }
-  fail(services: Services, key = "web"): this {
-    this.deploy(services);
-    return this.crash(key).finish();
-  }
-  /** "web=v1 worker=v2" */
-  get state(): string {
-    const keys = this.view.services.list().map(({ spec }) => spec.name.slice(2));
-    return keys
-      .sort()
-      .map((key) => `${key}=${this.versions(key)}`)
-      .join(" ");
-  }
-  get outcomes(): string {
-    return this.revisions.map(({ outcome }) => outcome).join(" ");
-  }
-  get failed() {
-    return this.revisions.find(({ failure }) => failure);
-  }
-  row(key: string) {
-    const { undo } = this.revisions.findLast(({ failure }) => failure)?.failure ?? {};
-    return undo?.find(({ service }) => service === `s_${key}`);
-  }
-  undo(key: string): string | undefined {
-    return this.row(key)?.reason ?? this.row(key)?.action;
-  }
-}
-
-function live(services = app(1)): Stack {
-  return new Stack().release(services);
-}
+import { program, type Services, shop } from "./small-stack.testing.ts";
+import {
+  app,
+  DATA,
+  live,
+  NO_RESTART,
+  NOWHERE,
+  PAUSES,
+  PUBLISHED,
+  START_FIRST,
+  Stack,
+} from "./watched-stack.testing.ts";
 
 describe("a failed deployment", () => {
   it("rolls every changed service back at once if the site fails, also under a new leader", () => {

@@ -27,10 +27,10 @@ import {
   isScaledToZero,
   isStoppedOnTrial,
 } from "../../leader/deployments/changes.ts";
-import { listEndedProtections } from "../../leader/deployments/protections.ts";
 import { listBlockingJobTasks } from "../../leader/orchestrator/running-jobs.ts";
 import { listActiveServices } from "../../leader/orchestrator/slot-state.ts";
 import { isRollback } from "../../leader/orchestrator/update-config.ts";
+import { listEndedProtections } from "../../leader/protections.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import { withoutPlacement } from "../../store/task-version.ts";

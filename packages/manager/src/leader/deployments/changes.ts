@@ -6,6 +6,7 @@ import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
 import {
+  type Deployment,
   type DeploymentChange,
   isSupervised,
   STACK_LABEL,
@@ -16,6 +17,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { parseDependencies } from "../orchestrator/dependencies.ts";
 import { isStorage, sharesMount } from "../orchestrator/handover.ts";
 import { isRollback } from "../orchestrator/update-config.ts";
+import { startsRollback } from "./stored.ts";
 
 export function findChangedService(
   view: ClusterView,
@@ -39,7 +41,7 @@ export function findServiceChange(
 /** True if the previous spec is not the one from before a deployment that is still supervised. */
 export function isPreviousUnproven(view: ClusterView, service: Service): boolean {
   const found = findServiceChange(view, service);
-  if (!found?.change.returns || !isSupervised(found.stack)) return false;
+  if (!found || !startsRollback(found.change) || !isSupervised(found.stack)) return false;
   if (service.held !== undefined && !found.change.isInherited) return false;
   return !isDeepEqual(findSpecBefore(service, found.change), service.previousSpec);
 }
@@ -99,6 +101,14 @@ export function isReplacedBy({ spec, before }: DeploymentChange, next: Deploymen
   );
 }
 
+/** The removal of the service whose place an added one takes. */
+export function findPredecessor(
+  { changes }: Deployment,
+  change: DeploymentChange,
+): DeploymentChange | undefined {
+  return changes.find((other) => isReplacedBy(other, change));
+}
+
 /** True for a service that a deployment created, and that is held without ever having started. */
 export function isCreatedHeld({ held }: Service, change: DeploymentChange): boolean {
   const isNew = change.before === undefined || change.isInherited;
@@ -120,7 +130,7 @@ export function isStoppedOnTrial(
   change: DeploymentChange,
   spec: ServiceSpec,
 ): boolean {
-  const isJudged = change.returns || service.trial !== undefined;
+  const isJudged = startsRollback(change) || service.trial !== undefined;
   const wasRunning = change.spec !== undefined && !isScaledToZero(change.spec);
   return isJudged && wasRunning && service.held === undefined && isScaledToZero(spec);
 }

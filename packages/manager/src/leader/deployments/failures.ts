@@ -1,20 +1,75 @@
-/** Puts the failure of a deployment into the words that are stored with its revision. */
+/** Finds the service that fails a deployment, and puts the failure into words. */
+import type { SpecRollout } from "@skein/common/api/rollout";
 import type { DeploymentFailure } from "@skein/common/model/stack";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
+import { getSlotsRollout } from "../orchestrator/rollout-spec.ts";
+import { isServingOrBusy } from "../orchestrator/slot-state.ts";
 import { UPDATE_MONITOR_MS_DEFAULT } from "../orchestrator/update-config.ts";
 import { getBackendPorts } from "./backends.ts";
-import { listDependencies } from "./changes.ts";
+import { isPublished, listDependencies } from "./changes.ts";
 import { describeEntry, type EntryEvidence } from "./judge-site.ts";
-import type { DeploymentState, ServiceProgress } from "./observe.ts";
+import { type DeploymentState, isUnfinished, type ServiceProgress } from "./observe.ts";
 import { listEntryOwners } from "./site-entries.ts";
 import { listServingTasks } from "./versions.ts";
+
+/** Replaces DEPLOYMENT_BLOCKED_MS_MAX where only another file helps. */
+const MISCONFIGURED_MS_MAX = 10_000;
+
+/** L1. A failure that starts no rollback counts last, since another may still start one. */
+export function findFailedService(state: DeploymentState): ServiceProgress | undefined {
+  const open = state.services.filter(isUnfinished);
+  const failed = open.filter((row) => getFailureDeadline(state, row) <= state.now);
+  const isUndecided = open.some((row) => row.rollsBack && row.rollout.state === "progressing");
+  return failed.find(({ rollsBack }) => rollsBack) ?? (isUndecided ? undefined : failed[0]);
+}
+
+/** The times at which a service fails, or its rollout's state changes, without a write. */
+export function listDeadlines(state: DeploymentState): readonly number[] {
+  return state.services.flatMap((row) => {
+    const { steadyAt = 0, until = 0 } = getSlotsRollout(state.view, row.service);
+    return [steadyAt, until + 1, isUnfinished(row) ? getFailureDeadline(state, row) : 0];
+  });
+}
+
+/** The store time from which the service fails its deployment, unless something changes. */
+function getFailureDeadline(
+  { deployment: { startedAt }, services }: DeploymentState,
+  { rollout, tasks }: ServiceProgress,
+): number {
+  const { state, cause, taskId, ready } = rollout;
+  if (state === "failed") return 0;
+  if (state !== "blocked") return Number.POSITIVE_INFINITY;
+
+  if (cause === "wrong-address" || (cause === "limits-unsupported" && ready === 0)) {
+    const task = tasks.find(({ id }) => id === taskId);
+    return Math.max(startedAt, task?.stateSince ?? 0) + MISCONFIGURED_MS_MAX;
+  }
+
+  // Another service of the deployment may be what this one waits for, and explains more.
+  const isBehind = services.some((row) => isUnfinished(row) && !isWaiting(row.rollout));
+  if (isWaiting(rollout) && isBehind) return Number.POSITIVE_INFINITY;
+
+  // A replacement that does not serve is no progress, or a slow crash loop would never end.
+  const progressedAt = services
+    .flatMap((row) => (row.isAdvancing ? row.tasks : []))
+    .filter(
+      (task) => task.generation === 1 || task.status.state === "complete" || isServingOrBusy(task),
+    )
+    .reduce((latest, { stateSince }) => Math.max(latest, stateSince), startedAt);
+  return progressedAt + DEPLOYMENT_BLOCKED_MS_MAX;
+}
+
+function isWaiting({ cause }: SpecRollout): boolean {
+  return cause === "held" || cause === "dependency";
+}
 
 export function describeServiceFailure(row: ServiceProgress): DeploymentFailure {
   const { taskId, cause, reason = "" } = row.rollout;
   const { updateStatus, trial } = row.service;
 
   // The rollout's text says that the update is paused, which an automatic rollback ends.
-  const own = cause === "update-paused" && updateStatus?.reason;
+  const own = cause === "update-paused" ? updateStatus?.reason : undefined;
   const text = own ? `its new version failed: ${own}` : reason;
 
   // A task that crashes at once fails an update without a trial too.
@@ -29,11 +84,20 @@ export function describeServiceFailure(row: ServiceProgress): DeploymentFailure 
   };
 }
 
-/** Any changed service may be the cause. The nearest one to the entry is named. */
+/** True if a user has withdrawn a service of the site. The site's errors then fail nothing. */
+export function isSiteWithdrawn({ withdrawals, deployment }: DeploymentState): boolean {
+  const { backends = [] } = deployment.baseline ?? {};
+  return withdrawals.some(
+    ({ change: { name, spec } }) =>
+      (spec && isPublished(spec)) || backends.some(({ service }) => service === name),
+  );
+}
+
+/** Any changed service may be the cause. The suspect is the nearest one to the entry. */
 export function describeSiteFailure(
   state: DeploymentState,
   entry: EntryEvidence,
-): { readonly failure: DeploymentFailure; readonly rollsBack: boolean } {
+): { readonly failure: DeploymentFailure; readonly suspect: ServiceProgress | undefined } {
   const { view, stack } = state;
   const owners = listEntryOwners(view, stack, entry).map(({ spec }) => spec);
   const changed = state.services.filter(({ isAdvancing }) => isAdvancing);
@@ -50,8 +114,5 @@ export function describeSiteFailure(
   const reason = `${describeEntry(entry)}, against ${failures} of ${requests} before`;
   const task = suspect && listServingTasks(view, suspect.service).at(-1);
   const service = suspect?.change.name ?? owners[0]?.name ?? stack.name;
-  return {
-    failure: { service, reason, ...(task && { taskId: task.id }), cause: "site" },
-    rollsBack: suspect?.change.returns ?? false,
-  };
+  return { failure: { service, reason, ...(task && { taskId: task.id }), cause: "site" }, suspect };
 }

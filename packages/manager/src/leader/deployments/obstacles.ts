@@ -1,65 +1,56 @@
-/** The reasons why a service must not go back to its earlier spec without a user's decision. */
+/** The reasons why only a user may roll a service back. */
 import { configId, secretId } from "@skein/common/ids";
 import { findLabelRow } from "@skein/common/model/labels/read";
 import { splitLabelList } from "@skein/common/model/labels/values";
 import { isLastingAndWritable } from "@skein/common/model/mount";
 import { isSuccessorPort } from "@skein/common/model/port-address";
-import type { Service, ServiceSpec } from "@skein/common/model/service";
-import type { Stack } from "@skein/common/model/stack";
+import type { ServiceSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
-import type { ClusterView } from "../../store/view.ts";
-import { findSpecBefore, isReplacedBy, runsOnce } from "./changes.ts";
-import type { DeploymentState, ServiceProgress } from "./observe.ts";
-import { listEndedProtections } from "./protections.ts";
+import { listEndedProtections } from "../protections.ts";
+import { findPredecessor, runsOnce } from "./changes.ts";
+import { type DeploymentState, isOnlyHeld, type ServiceProgress } from "./observe.ts";
+import { startsRollback } from "./stored.ts";
+import { listNewTasks } from "./versions.ts";
 
+/** Each kind has the rule of the same name in rules.ts. */
 export interface Obstacle {
+  readonly kind: "needed-by-next" | "pauses-on-failure" | "written" | "unsafe";
   readonly reason: string;
-  readonly hasWritten?: true;
-  /** Its version is someone else's, so its update is not paused either. */
-  readonly isLeft?: true;
 }
 
 /** A service that the deployment added is compared with the one that it replaced, if any. */
 export function findObstacle(state: DeploymentState, row: ServiceProgress): Obstacle | undefined {
-  const { view, stack, deployment } = state;
   const { service, change } = row;
-  if (row.staysBecause !== undefined) return { reason: row.staysBecause, isLeft: true };
-  if (row.isHeld && !change.isInherited) return undefined;
-  if (!change.returns && service.updateStatus?.state === "paused") {
-    return { reason: "its failure_action is pause" };
-  }
+  if (isOnlyHeld(row) || runsOnce(service.spec)) return undefined;
+  if (row.isNeededByNext) return { kind: "needed-by-next", reason: "the next deployment needs it" };
+  if (!startsRollback(change) && service.updateStatus?.state === "paused")
+    return { kind: "pauses-on-failure", reason: "its failure_action is pause" };
 
-  const check = deployment.observed?.volumes?.find((other) => other.service === change.name);
-  const written = check?.isUntouched ? undefined : explainWrittenData(view, service, change.index);
-  if (written !== undefined) return { reason: written, hasWritten: true };
+  const written = findCheck(state, row)?.isUntouched ? undefined : explainWrittenData(state, row);
+  if (written) return { kind: "written", reason: written };
 
-  const before =
-    findSpecBefore(service, change) ??
-    deployment.changes.find((other) => isReplacedBy(other, change))?.before;
-  const reason = before && explainUnsafeSpec(view, stack, service.spec, before);
-  return reason === undefined ? undefined : { reason };
+  const before = row.before ?? findPredecessor(state.deployment, change)?.before;
+  const reason = before && explainUnsafeSpec(state, service.spec, before);
+  return reason ? { kind: "unsafe", reason } : undefined;
 }
 
-/** The services whose volumes would keep them from going back, and that no node has checked. */
+/** The services whose volumes would block their rollback, and that no node has checked. */
 export function listUncheckedServices(state: DeploymentState): readonly ServiceProgress[] {
-  const { volumes = [] } = state.deployment.observed ?? {};
   return state.services.filter(
     (row) =>
-      row.isAdvancing &&
-      !runsOnce(row.service.spec) &&
-      !volumes.some(({ service }) => service === row.change.name) &&
-      findObstacle(state, row)?.hasWritten,
+      row.isAdvancing && !findCheck(state, row) && findObstacle(state, row)?.kind === "written",
   );
 }
 
-/** A version from after `index` may have converted its files to a format of its own. */
-function explainWrittenData(
-  view: ClusterView,
-  { id, taskIndex, spec }: Service,
-  index: number,
-): string | undefined {
-  if (taskIndex < index || spec.update?.failureAction === "rollback") return undefined;
-  const tasks = view.tasksOfService(id).filter((task) => task.taskIndex >= index);
+function findCheck({ deployment }: DeploymentState, { change }: ServiceProgress) {
+  return deployment.observed?.volumes?.find(({ service }) => service === change.name);
+}
+
+/** The new version may have converted its files to a format of its own. */
+function explainWrittenData({ view }: DeploymentState, row: ServiceProgress): string | undefined {
+  const { id, taskIndex, spec } = row.service;
+  if (taskIndex < row.change.index || spec.update?.failureAction === "rollback") return undefined;
+  const tasks = listNewTasks(row);
   // The history limit may have deleted the task that ran.
   const hasCrashed =
     view.slotsOfService(id).some(({ failures }) => failures > 0) &&
@@ -78,8 +69,7 @@ function mayHaveStarted({ nodeId, desired, status }: Task): boolean {
 
 /** `current` is absent for a service that was removed without a successor. */
 export function explainUnsafeSpec(
-  view: ClusterView,
-  { revisions, release }: Stack,
+  { view, stack: { revisions }, deployment }: DeploymentState,
   current: ServiceSpec | undefined,
   before: ServiceSpec,
 ): string | undefined {
@@ -97,7 +87,7 @@ export function explainUnsafeSpec(
   if (secret !== undefined) return `going back would revive the replaced secret ${secret}`;
 
   // A port that has only moved, to another number or service, was not closed.
-  const others = (release?.changes ?? []).flatMap(({ spec }) => spec?.ports ?? []);
+  const others = deployment.changes.flatMap(({ spec }) => spec?.ports ?? []);
   const opened = before.ports.find((port) => {
     const moved = others.filter(({ publishedPort }) => publishedPort === port.publishedPort);
     const open = [...(current?.ports ?? []), ...moved].filter(({ hostAddress }) => !hostAddress);

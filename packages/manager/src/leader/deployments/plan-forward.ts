@@ -1,12 +1,12 @@
 /**
- * Undoes an automatic rollback that took the site down, as when the old version refuses a newer
+ * Reverses an automatic rollback that took the site down, as when the old version refuses a newer
  * schema. The stack is then as it would have been without the rollback.
  */
 import { must } from "@skein/common/assert";
-import { type DeploymentChange, findLastFailure, type UndoRow } from "@skein/common/model/stack";
+import { type DeploymentChange, findLastFailure } from "@skein/common/model/stack";
 import type { RequestTally } from "@skein/common/model/trial";
+import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
-import type { ControllerContext } from "../../store/decision.ts";
 import {
   addTallies,
   FAILURES_MIN,
@@ -15,81 +15,74 @@ import {
   NO_REQUESTS,
 } from "../orchestrator/trial-evidence.ts";
 import { findChangedService, isSameVersion, runsOnce, withScaleOf } from "./changes.ts";
-import { readEntries, wasSiteDown } from "./judge-site.ts";
-import type { DeploymentState } from "./observe.ts";
-import {
-  buildCreateStep,
-  buildUpdateStep,
-  type DeploymentPlan,
-  type DeploymentStep,
-} from "./plan-rollback.ts";
+import { readEntries, type SiteVerdict, wasSiteDown } from "./judge-site.ts";
+import type { Supervision } from "./observe.ts";
+import { buildCreateStep, buildUpdateStep } from "./plan-rollback.ts";
+import { buildOutcome, listResults, recordKept, type Steps, wasRolledBack } from "./stored.ts";
 
 /** The new version must have answered this much more of its requests. */
 const RATE_GAIN_MIN = 0.25;
 
-/** Compares the site before the rollback with `now`, of which most requests fail. */
-export function compareWithNewVersion(
-  { deployment }: DeploymentState,
-  now: RequestTally,
-): "better" | "no-better" | "unknown" {
-  const tried = deployment.observed?.site?.tried;
-  if (tried === undefined || tried.requests === 0) return "unknown";
-  return getFailureRate(tried) + RATE_GAIN_MIN <= getFailureRate(now) ? "better" : "no-better";
-}
+/** `verdict` is the site's after the rollback. */
+export function shouldGoForward(state: Supervision, verdict: SiteVerdict): boolean {
+  if (verdict.kind === "open" || !mayGoForward(state)) return false;
 
-/** True if the site was down before, answered on the new version, and is down again. */
-export function hasUndoneRepair(state: DeploymentState): boolean {
-  if (!state.deployment.baseline?.trialMs || !wasSiteDown(state)) return false;
+  const { baseline, observed, rollback } = state.deployment;
+  const tried = observed?.site?.tried ?? NO_REQUESTS;
+  const wasBetter = (now: RequestTally): boolean =>
+    tried.requests > 0 && getFailureRate(tried) + RATE_GAIN_MIN <= getFailureRate(now);
 
+  // A new version that no request has reached may work, unless it is known to fail the site.
+  if (verdict.kind === "failed") {
+    const isUntried = tried.requests === 0 && !rollback?.hasSiteFailed;
+    return wasBetter(verdict.entry.recent) || (isUntried && !rollback?.finishing.length);
+  }
+
+  // A site that was down before fails nothing, but the new version may have been its repair.
+  if (!baseline?.trialMs || !wasSiteDown(state)) return false;
   const now = readEntries(state)
     .map(({ recent }) => recent)
     .reduce(addTallies, NO_REQUESTS);
-  const isDownAgain = failsMostly(now) && now.failures >= FAILURES_MIN;
-  return isDownAgain && compareWithNewVersion(state, now) === "better";
+  return failsMostly(now) && now.failures >= FAILURES_MIN && wasBetter(now);
 }
 
-/** False if nothing went back, if a migration has not completed, or if a user has taken over. */
-export function mayGoForward(
-  { stack, services }: DeploymentState,
-  undo: readonly UndoRow[],
-): boolean {
-  const failed = findLastFailure(stack.revisions);
-  const hasGoneBack = undo.some(({ action, isJob }) => action !== "stayed" && !isJob);
-  const hasMigrated = undo.every(
+/** False if no server was rolled back, a migration has not completed, or a user has taken over. */
+function mayGoForward(state: Supervision): boolean {
+  const failure = findLastFailure(state.stack.revisions);
+  const hasRolledBack = listResults(state).some((row) => wasRolledBack(row) && !row.isJob);
+  const hasMigrated = listResults(state).every(
     ({ service, isJob, hasServed }) =>
-      !isJob || (hasServed && (service !== failed?.service || failed.cause === "site")),
+      !isJob || (hasServed && (service !== failure?.service || failure.cause === "site")),
   );
-  const isUntouched = services.every(({ change, service }) =>
+  const isUntouched = state.services.every(({ change, service }) =>
     [change.before, change.spec].some((spec) => isSameVersion(spec, service.spec)),
   );
-  return hasGoneBack && hasMigrated && isUntouched;
+  return hasRolledBack && hasMigrated && isUntouched;
 }
 
-export function planForward(context: ControllerContext, state: DeploymentState): DeploymentPlan {
+export function planForward(state: Supervision): Command {
   const failure = must(findLastFailure(state.stack.revisions), "the failure");
-  const { undo = [] } = failure;
-  const undone = state.deployment.changes.filter(({ name }) =>
-    undo.some(({ service, action }) => service === name && action !== "stayed"),
+  const results = listResults(state);
+  const changes = state.deployment.changes.filter(({ name }) =>
+    results.some((row) => row.service === name && wasRolledBack(row)),
   );
 
-  const reason = "the site failed after it had gone back";
-  const rows = undo.map((row): UndoRow => {
-    const isRemoval = undone.some(({ name, spec }) => name === row.service && !spec);
-    if (isRemoval) return row;
-    return { ...row, action: "stayed", reason: row.reason ?? reason, isKept: true };
+  const undo = results.map((row) => {
+    const isRemoval = changes.some(({ name, spec }) => name === row.service && !spec);
+    const reason = row.reason ?? "the site failed after it had gone back";
+    return isRemoval ? row : { ...row, ...recordKept(reason) };
   });
-  return {
-    failure: { ...failure, undo: rows, wentForward: true },
+  return buildOutcome(state, {
+    failure: { ...failure, undo, wentForward: true },
     rollback: { finishing: [], hasSiteFailed: false },
-    steps: undone.flatMap((change) => planChange(context, state, change)),
-  };
+    steps: changes.flatMap((change) => planNewVersion(state, change)),
+  });
 }
 
-function planChange(
-  { view, newId }: ControllerContext,
-  { stack, deployment }: DeploymentState,
+function planNewVersion(
+  { view, newId, stack, deployment }: Supervision,
   change: DeploymentChange,
-): readonly DeploymentStep[] {
+): Steps {
   const { spec, before } = change;
   const service = findChangedService(view, stack, change);
   if (service === undefined) return spec ? [buildCreateStep(newId(), spec)] : [];

@@ -1,226 +1,188 @@
-/** Turns the decisions of an automatic rollback (decide-rollback.ts) into steps and stored rows. */
-
-import { unreachable } from "@skein/common/assert";
+/** Turns the decisions of an automatic rollback (rules.ts) into one command. */
 import { serviceId, taskId } from "@skein/common/ids";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
-import {
-  type DeploymentChange,
-  type DeploymentFailure,
-  findLastFailure,
-  type UndoRow,
-} from "@skein/common/model/stack";
-import type { Task } from "@skein/common/model/task";
-import { SHORT_TEXT_MAX } from "@skein/common/schema";
+import type { DeploymentChange, DeploymentFailure, UndoRow } from "@skein/common/model/stack";
 import { TRIAL_MS_DEFAULT } from "../../limits.ts";
-import type { CommandOf } from "../../store/command.ts";
-import { isDeepEqual } from "../../store/compare.ts";
-import type { ControllerContext } from "../../store/decision.ts";
+import type { Command, CommandOf } from "../../store/command.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
-import { addTallies, NO_EVIDENCE, NO_REQUESTS } from "../orchestrator/trial-evidence.ts";
-import { getBackendPorts } from "./backends.ts";
-import { findSpecBefore, isCreatedHeld, isPublished, isReplacedBy, runsOnce } from "./changes.ts";
-import {
-  decideRollback,
-  isStaying,
-  type RollbackDecision,
-  type ServiceDecision,
-} from "./decide-rollback.ts";
-import type { DeploymentState, ServiceProgress } from "./observe.ts";
+import { isReplacedBy, runsOnce } from "./changes.ts";
+import { readFacts, type StackFacts } from "./facts.ts";
+import type { Supervision } from "./observe.ts";
 import { explainUnsafeSpec } from "./obstacles.ts";
-import { listNewTasks } from "./versions.ts";
+import { type Decision, decideRollback, remains } from "./rules.ts";
+import {
+  buildOutcome,
+  listResults,
+  ROLLED_BACK,
+  recordBlocked,
+  recordKept,
+  type ServiceResult,
+  type Steps,
+} from "./stored.ts";
 
-type End = CommandOf<"end-release">;
-export type DeploymentStep = End["steps"][number];
-export type DeploymentPlan = Pick<End, "failure" | "rollback" | "steps">;
-
-interface Undo extends Omit<UndoRow, "service"> {
-  readonly steps: readonly DeploymentStep[];
+interface Plan extends ServiceResult {
+  readonly steps?: Steps;
 }
 
-export interface PlanContext extends Pick<ControllerContext, "newId"> {
-  readonly state: DeploymentState;
+interface Rollback extends Supervision {
   readonly failure: DeploymentFailure;
-  readonly decision: RollbackDecision;
+  readonly decisions: readonly Decision[];
 }
 
-/** If a service fails after an earlier step, only what that step kept is decided again. */
-export function planRollback(
-  { newId }: ControllerContext,
-  state: DeploymentState,
-  failure: DeploymentFailure,
-): DeploymentPlan {
-  const { deployment, stack } = state;
-  const earlier = (deployment.rollback && findLastFailure(stack.revisions)?.undo) ?? [];
-  const findFinal = (name: string): UndoRow | undefined =>
-    earlier.find(({ service, isKept }) => service === name && !isKept);
+/** If a service fails after an earlier rollback, only what that one kept is decided again. */
+export function planRollback(state: Supervision, facts: StackFacts): Command {
+  const { changes, rollback: earlier } = state.deployment;
+  const final = earlier ? listResults(state).filter(({ isKept }) => !isKept) : [];
+  const rollback = { ...state, failure: facts.failure, decisions: decideRollback(facts) };
+  const plans = changes.map(
+    (change) =>
+      final.find(({ service }) => service === change.name) ?? planChange(rollback, change),
+  );
 
-  const decision = decideRollback(state, failure);
-  const plans = deployment.changes.map((change) => {
-    const final = findFinal(change.name);
-    if (final !== undefined) return { steps: [], row: final };
-    const { steps, ...row } = planChange({ newId, state, failure, decision }, change);
-    return { steps, row: { service: change.name, ...row } };
+  const hasSiteFailed = earlier?.hasSiteFailed || facts.hasSiteFailed;
+  return buildOutcome(state, {
+    ...joinPlans(rollback, plans),
+    rollback: { finishing: listFinishing(rollback), hasSiteFailed },
   });
+}
 
-  const finishing = listFinishing(decision);
-  const hasSiteFailed = deployment.rollback?.hasSiteFailed === true || decision.hasSiteFailed;
+/** Only the versions in force are decided (L8). The other services keep their earlier results. */
+export function planSupersededRollback(state: Supervision, failure: DeploymentFailure): Command {
+  const services = state.services.filter(({ isAdvancing }) => isAdvancing);
+  const decisions = decideRollback(readFacts({ ...state, services }, failure));
+  const rollback = { ...state, failure, decisions };
+  const plans = services.map(({ change }) => planChange(rollback, change));
+
+  const { undo: earlier = [] } = state.stack.revisions.at(-2)?.failure ?? {};
+  const final = earlier.filter((row) => !plans.some(({ service }) => service === row.service));
+  return buildOutcome(state, {
+    ...joinPlans(rollback, [...final, ...plans]),
+    superseded: { finishing: listFinishing(rollback) },
+  });
+}
+
+function joinPlans(
+  { failure }: Rollback,
+  plans: readonly (UndoRow & Plan)[],
+): { readonly failure: DeploymentFailure; readonly steps: Steps } {
+  // With removals first and in reverse order, a port that has moved is free when it moves back.
+  const ordered = [
+    ...plans.filter(({ action }) => action === "removed"),
+    ...plans.filter(({ action }) => action !== "removed").toReversed(),
+  ];
   return {
-    failure: { ...failure, undo: plans.map(({ row }) => row) },
-    rollback: { finishing, hasSiteFailed },
-    // With removals first and in reverse order, a port that has moved is free when it moves back.
-    steps: [
-      ...plans.filter(({ row }) => row.action === "removed"),
-      ...plans.filter(({ row }) => row.action !== "removed").toReversed(),
-    ].flatMap(({ steps }) => steps),
+    failure: { ...failure, undo: plans.map(({ steps: _steps, ...row }) => row) },
+    steps: ordered.flatMap(({ steps = [] }) => steps),
   };
 }
 
-export function listFinishing({ services }: RollbackDecision): string[] {
-  return [...services].flatMap(([row, decided]) => (finishes(row, decided) ? row.change.name : []));
+function listFinishing({ decisions }: Rollback): string[] {
+  return decisions.filter(finishes).map(({ change }) => change.name);
 }
 
 /** A service that was to be removed may still be on its way to a superseded version. */
-function finishes(
-  { isAdvancing, isHeld, change }: ServiceProgress,
-  decided: ServiceDecision,
-): boolean {
-  const isUpdating = isAdvancing || (isHeld && change.isInherited);
-  return decided.kind === "keep" && decided.finishes && isUpdating;
+function finishes({ rule, isAdvancing, isHeld, change }: Decision): boolean {
+  return rule.result === "keep" && (isAdvancing || (isHeld && change.isInherited));
 }
 
-export function planChange(context: PlanContext, change: DeploymentChange): Undo {
-  for (const [row, decided] of context.decision.services) {
-    if (row.change.name === change.name) return planService(context, row, decided);
-  }
-  return planRemoved(context, change);
-}
+function planChange(rollback: Rollback, change: DeploymentChange): UndoRow & Plan {
+  const { name } = change;
+  const row = rollback.decisions.find((other) => other.change.name === name);
+  if (row === undefined) return { service: name, ...planMissing(rollback, change) };
 
-function planService(context: PlanContext, row: ServiceProgress, decided: ServiceDecision): Undo {
-  const { service } = row;
-  const marks = {
-    ...(hasServed(context.state, row) && ({ hasServed: true } as const)),
-    ...(runsOnce(service.spec) && ({ isJob: true } as const)),
+  const { steps = [], ...result } = planService(rollback, row);
+  const keepsHeld = finishes(row) && row.mayRelease && !row.rule.discardsHeld;
+  const discard = row.isHeld && !keepsHeld ? [buildHoldStep(row.service)] : [];
+  return {
+    service: name,
+    ...result,
+    ...(row.hasServed && { hasServed: true }),
+    ...(runsOnce(row.service.spec) && { isJob: true }),
+    steps: [...discard, ...steps],
   };
-  const stop = [...discardHeld(row), ...planPause(service, context.failure)];
+}
 
-  switch (decided.kind) {
+function planService(rollback: Rollback, row: Decision): Plan {
+  const { rule, reason } = row;
+  const steps = finishes(row) ? [] : planPause(rollback, row);
+  switch (rule.result) {
+    case "roll-back":
+      return planOldVersion(rollback, row);
     case "discard":
-      return { action: "returned", ...marks, steps: discardHeld(row) };
-    case "go-back": {
-      const { steps, ...undo } = planGoingBack(context, row, marks.hasServed === true);
-      return { ...undo, ...marks, steps: [...discardHeld(row), ...steps] };
-    }
-    case "keep": {
-      const goOn = decided.keepsHeld ? [] : discardHeld(row);
-      const steps = finishes(row, decided) ? goOn : stop;
-      return { ...stay(decided.reason), isKept: true, ...marks, steps };
-    }
-    case "blocked": {
-      const written = decided.hasWritten && { hasWritten: decided.hasWritten };
-      return { ...stay(decided.reason), ...written, ...marks, steps: decided.isLeft ? [] : stop };
-    }
+      return ROLLED_BACK;
+    case "block":
+      return {
+        ...recordBlocked(reason),
+        ...(rule.name === "written" && { hasWritten: true }),
+        steps,
+      };
     default:
-      return unreachable(decided);
+      return { ...recordKept(reason), steps };
   }
 }
 
-function planGoingBack(context: PlanContext, row: ServiceProgress, hasRun: boolean): Undo {
-  const { failure } = context;
-  const { service, change } = row;
-  const before = findSpecBefore(service, change);
+function planOldVersion(rollback: Rollback, row: Decision): Plan {
+  const { failure } = rollback;
+  const { service, change, before } = row;
+  const restore = buildUpdateStep(service, before ?? service.spec);
 
+  // L5. An added job is removed through a held removal, which waits for its task.
   if (runsOnce(service.spec)) {
     const removal = { ...buildHoldStep(service), change: { dependsOn: "", isStarted: false } };
-    const restore = { ...buildUpdateStep(service, before ?? service.spec), run: false };
     const idle = before ? "returned" : "removed";
-    return { action: hasRun ? "ran" : idle, steps: before ? [restore] : [removal, restore] };
-  }
-  // An earlier deployment may have removed a service of this name.
-  if (before === undefined || isCreatedHeld(service, change)) {
-    const { spec: _unused, ...removal } = change;
-    const undo = planRemoved(context, removal);
-    return { ...undo, steps: [{ kind: "remove-service", serviceId: service.id }, ...undo.steps] };
+    const steps = [...(before ? [] : [removal]), { ...restore, run: false }];
+    return { action: row.hasServed ? "ran" : idle, steps };
   }
 
-  const { reason = failure.reason } = service.updateStatus ?? {};
-  const failedTask = failure.service === change.name && failure.taskId;
-  const undoes = failedTask ? { failedTask: taskId(failedTask), reason } : {};
-  const step = buildUpdateStep(service, before);
-  if (service.job !== undefined) return { action: "returned", steps: [step] };
+  // An earlier deployment may have removed a service of this name.
+  if (before === undefined || row.isUnstarted) {
+    const { spec: _new, ...removal } = change;
+    const { steps = [], ...result } = planMissing(rollback, removal);
+    return { ...result, steps: [{ kind: "remove-service", serviceId: service.id }, ...steps] };
+  }
+  if (service.job) return { ...ROLLED_BACK, steps: [restore] };
 
   // The update by hand that the old version gets may be what failed.
   const trialMs = service.trial?.durationMs ?? TRIAL_MS_DEFAULT;
-  return {
-    action: "returned",
-    steps: [{ ...step, ...(change.isUntried ? { trialMs } : { undoes }) }],
-  };
+  if (change.isUntried) return { ...ROLLED_BACK, steps: [{ ...restore, trialMs }] };
+
+  const { reason = failure.reason } = service.updateStatus ?? {};
+  const failedTask = failure.service === change.name ? failure.taskId : undefined;
+  const undoes = failedTask ? { failedTask: taskId(failedTask), reason } : {};
+  return { ...ROLLED_BACK, steps: [{ ...restore, undoes }] };
 }
 
-/** For a service that no longer exists. */
-function planRemoved({ state, decision, newId }: PlanContext, change: DeploymentChange): Undo {
+/** A service that the deployment has removed is created again, unless that is unsafe. */
+function planMissing(rollback: Rollback, change: DeploymentChange): Plan {
   const { before } = change;
-  if (before === undefined) return { action: "removed", steps: [] };
-  if (change.spec !== undefined) return stay("it was removed by hand during the deployment");
+  if (before === undefined) return { action: "removed" };
+  if (change.spec) return recordBlocked("it was removed by hand during the deployment");
 
   // A new singleton may be the same one under another name.
-  const isSuccessor = (other: DeploymentChange): boolean =>
-    isReplacedBy(change, other) || (isSingleton(before.task) && becomesSingleton(other));
-  for (const [row, { kind }] of decision.services) {
-    if (!isStaying(kind) || !isSuccessor({ spec: row.service.spec, ...row.change })) continue;
-    const kept = kind === "keep" && ({ isKept: true } as const);
-    return { ...stay(`it was removed, and ${row.change.name} has taken its place`), ...kept };
+  const successor = rollback.decisions.filter(remains).find((row) => {
+    const next = { spec: row.service.spec, ...row.change };
+    const becomesSingleton =
+      isSingleton(next.spec.task) && !(next.before && isSingleton(next.before.task));
+    return isReplacedBy(change, next) || (isSingleton(before.task) && becomesSingleton);
+  });
+  if (successor) {
+    const record = successor.rule.result === "block" ? recordBlocked : recordKept;
+    return record(`it was removed, and ${successor.change.name} has taken its place`);
   }
 
-  const obstacle = explainUnsafeSpec(state.view, state.stack, undefined, before);
-  if (obstacle !== undefined) return stay(`it was removed, and ${obstacle}`);
-  return { action: "returned", steps: [buildCreateStep(newId(), before)] };
+  const obstacle = explainUnsafeSpec(rollback, undefined, before);
+  if (obstacle) return recordBlocked(`it was removed, and ${obstacle}`);
+  return { ...ROLLED_BACK, steps: [buildCreateStep(rollback.newId(), before)] };
 }
 
-function becomesSingleton({ spec, before }: DeploymentChange): boolean {
-  return spec !== undefined && isSingleton(spec.task) && !(before && isSingleton(before.task));
-}
-
-/** Only the ingress counts requests. A backend had some if the site answered, or if it could. */
-function hasServed(state: DeploymentState, row: ServiceProgress): boolean {
-  const { service } = row;
-  const tasks = listNewTasks(row);
-  if (service.job !== undefined) return tasks.some(({ nodeId }) => nodeId !== undefined);
-
-  // A service that rolls itself back gives the old tasks that it keeps a new index.
-  const isOld = ({ spec }: Task): boolean => isDeepEqual(spec, row.change.before?.task);
-  const served = tasks.filter((task) => task.servingSince !== undefined && !isOld(task));
-  if (!isPublished(service)) {
-    const ports = getBackendPorts(state, row);
-    const { requests, failures } = state.deployment.observed?.site?.tried ?? NO_REQUESTS;
-    const listens = served.some(({ status }) => status.listens?.some((at) => ports.includes(at)));
-    return ports.length > 0 && served.length > 0 && requests > (listens ? 0 : failures);
-  }
-
-  // A trial counts only since the last restart. While the change is held, it is the old version's.
-  const { trial, taskIndex } = service;
-  const isCounted = trial && served.every((task) => task.taskIndex === taskIndex);
-  const { new: beside, alone } = trial?.evidence ?? NO_EVIDENCE;
-  if (!isCounted) return served.length > 0;
-  return taskIndex >= row.change.index && addTallies(beside, alone).requests > 0;
-}
-
-function stay(reason: string): Undo {
-  return { action: "stayed", reason: reason.slice(0, SHORT_TEXT_MAX), steps: [] };
-}
-
-function planPause(
-  { id, specIndex, updateStatus }: Service,
-  failure: DeploymentFailure,
-): readonly DeploymentStep[] {
-  if (updateStatus?.state !== "updating") return [];
+/** An update that belongs to a user or to the next deployment goes on. */
+function planPause({ failure }: Rollback, row: Decision): Steps {
+  const { id, specIndex, updateStatus } = row.service;
+  if (updateStatus?.state !== "updating" || row.isReplacedByHand || row.isNeededByNext) return [];
   const message = `update paused because ${failure.service} failed`;
   const status = { ...updateStatus, state: "paused", message } as const;
   return [{ kind: "set-update-status", serviceId: id, specIndex, status, rollback: false }];
-}
-
-function discardHeld({ service, isHeld }: ServiceProgress): readonly DeploymentStep[] {
-  return isHeld ? [buildHoldStep(service)] : [];
 }
 
 export function buildHoldStep({ id, version }: Service): CommandOf<"hold-service"> {

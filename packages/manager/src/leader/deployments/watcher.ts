@@ -5,12 +5,7 @@
 import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
 import type { Service } from "@skein/common/model/service";
 import type { EntryReport, SiteReport } from "@skein/common/model/site";
-import {
-  getStepIndex,
-  isSupervised,
-  type Observations,
-  type Stack,
-} from "@skein/common/model/stack";
+import { getStepIndex, isSupervised, type Stack } from "@skein/common/model/stack";
 import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -19,6 +14,7 @@ import { failsMostly, tallyProbe } from "../orchestrator/trial-evidence.ts";
 import { type DeploymentState, type ObserverContext, observeDeployment } from "./observe.ts";
 import { listUncheckedServices } from "./obstacles.ts";
 import { type SiteProbeOrder, SiteWatcher } from "./site-watcher.ts";
+import { buildReport } from "./stored.ts";
 
 /** A report that can change no verdict is stored only this often. */
 const REPORT_MS = 2000;
@@ -143,13 +139,4 @@ function checkVolumes(state: DeploymentState, watch: Watch, effects: WatchEffect
       return buildReport(state, { volumes });
     },
   });
-}
-
-function buildReport({ stack, deployment }: DeploymentState, observed: Observations): Command {
-  return {
-    kind: "report-deployment",
-    stackId: stack.id,
-    index: getStepIndex(deployment),
-    observed,
-  };
 }

@@ -9,14 +9,14 @@ import { formatAddressedPort, listOpenedPorts } from "@skein/common/model/port-a
 import type { ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import { readSnapshotKeep } from "@skein/common/model/snapshot-labels";
-import { listServiceBinds } from "../../store/volumes/binds.ts";
+import { listServiceBinds } from "../store/volumes/binds.ts";
 import {
   hasNamedVolume,
   listCapturedSources,
   listWritableSources,
-} from "../../store/volumes/mounts.ts";
-import { isPinnedToVolumes } from "../../store/volumes/policy.ts";
-import { isOptedOut } from "../volumes/sets/coverage.ts";
+} from "../store/volumes/mounts.ts";
+import { isPinnedToVolumes } from "../store/volumes/policy.ts";
+import { isOptedOut } from "./volumes/sets/coverage.ts";
 
 /** Returns what no longer holds, if anything. */
 type FindEnd = (
