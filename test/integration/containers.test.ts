@@ -391,7 +391,7 @@ function nodePorts(cluster: FakeCluster, bugs: unknown[]): ContainerDeps {
     volumes: new VolumeStore(VOLUMES, Date.now),
     gossip: () => ({}),
     recorded: async () => ({ wall: 0, segments: [] }),
-    audit: () => [],
+    audit: async () => [],
     metricsText: () => Promise.resolve(""),
     defaults: { env: { PATH: process.env["PATH"] ?? "" }, directory: "/" },
     log: { write: () => undefined },

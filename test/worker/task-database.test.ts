@@ -48,12 +48,12 @@ class Bench {
   }
 
   append(database: TaskDatabase, ...entries: readonly TaskDatabaseEntry[]): void {
-    let result: string | undefined = "never answered";
-    database.append(entries, (error) => {
-      result = error;
+    let isAnswered = false;
+    database.append(entries, () => {
+      isAnswered = true;
     });
     this.clock.run();
-    expect(result).to.equal(undefined);
+    expect(isAnswered).to.equal(true);
   }
 
   /** Overwrites bytes of the journal, as a failing disk would. */
@@ -163,16 +163,30 @@ describe("the task database", () => {
     });
   }
 
-  it("answers with the disk's error when it cannot write", () => {
+  it("answers after a failed sync, and writes everything once the disk works (B4)", () => {
     const bench = new Bench();
     const database = bench.opened();
     bench.disk.setFault((call) => (call.kind === "sync" ? "io" : undefined));
-    let result: string | undefined;
-    database.append([put("t1", "a")], (error) => {
-      result = error;
-    });
+    let answers = 0;
+    database.append([put("t1", "a")], () => (answers += 1));
+    bench.clock.run(() => bench.clock.now() > 5000);
+    expect([answers, database.isFull()]).to.deep.equal([1, false]);
+    bench.disk.setFault(undefined);
     bench.clock.run();
-    expect(result).to.match(/^Cannot sync tasks.db: /);
+    bench.disk.crash("everything");
+    expect(bench.opened().contents().records).to.have.length(1);
+  });
+
+  it("answers once when it stops waiting for a write, and loses nothing (B4)", () => {
+    const bench = new Bench();
+    const database = bench.opened();
+    let answers = 0;
+    database.append([put("t1", "a")], () => (answers += 1));
+    database.stopWaiting();
+    expect(answers).to.equal(1);
+    bench.append(database, put("t2", "b"));
+    bench.disk.crash("everything");
+    expect([answers, bench.opened().contents().records.length]).to.deep.equal([1, 2]);
   });
 
   it("loses no acknowledged write, at whatever disk call the machine crashes", () => {
@@ -197,15 +211,15 @@ describe("the task database", () => {
     bench.disk.setFault((call) => (call.kind === "write" ? "no-space" : undefined));
     const results: unknown[] = [];
     for (const [at, entry] of [put("a", "during"), forget("b")].entries()) {
-      database.append([entry], (error) => results.push(error));
+      database.append([entry], () => results.push(at));
       bench.clock.run(() => results.length > at);
     }
     bench.clock.run(() => bench.clock.now() > 5000);
-    expect(results).to.deep.equal([undefined, undefined]);
-    expect(database.isBehind()).to.equal(true);
+    expect(results).to.deep.equal([0, 1]);
+    expect(database.isFull()).to.equal(true);
     bench.disk.setFault(() => undefined);
     bench.clock.run();
-    expect(database.isBehind()).to.equal(false);
+    expect(database.isFull()).to.equal(false);
     bench.append(database, put("c", "after"));
     const { records } = bench.opened().contents();
     expect(records.map(({ status }) => status.message)).to.deep.equal(["during", "after"]);

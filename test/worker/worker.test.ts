@@ -98,7 +98,6 @@ class World {
   readonly disk = new SimDisk({ clock: this.clock, random: seededRandom(1) });
   readonly counted: string[] = [];
   readonly published: (readonly number[])[] = [];
-  readonly fatal: string[] = [];
   readonly heard: MessageFromWorker[] = [];
   readonly toPlane: MessageToDataPlane[] = [];
   readonly leader: SimEndpoint;
@@ -179,7 +178,6 @@ class World {
       startsMax: 2,
       log: silentLog,
       metrics,
-      fatal: (reason) => this.fatal.push(reason),
       published: (ports) => this.published.push(ports),
     });
     return [worker, endpoint];
@@ -305,12 +303,15 @@ describe("a worker", () => {
     expect(world.engine.calls).to.deep.equal(["prepare t2"]);
   });
 
-  it("stops the process when its database fails, and nothing else", () => {
+  it("gives up a new task when its database fails, and goes on", () => {
     world.welcome();
     world.disk.setFault((call) => (call.kind === "sync" ? "io" : undefined));
     world.assign(assignment("t1"));
-    expect(world.fatal).to.have.length(1);
-    expect(world.fatal[0]).to.match(/^Cannot sync tasks.db: /);
+    expect(world.worker.task(T1)?.status()).to.include({
+      state: "rejected",
+      errorCode: "disk-full",
+    });
+    expect(world.said()).to.include("description");
     expect(world.engine.calls).to.deep.equal([]);
   });
 

@@ -2,8 +2,10 @@
  * `skein-manager --state-dir DIR`: reads `DIR/node.json` and `DIR/identity/`, builds a manager from
  * the real adapters, and serves. Readiness is logged and reported to the launcher, if any.
  */
+
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import type { LinkAcceptor, RefusalCause } from "@skein/common/io/network";
@@ -26,6 +28,7 @@ import {
   removeStoreKey,
   writeStoreKey,
 } from "@skein/common/system/crypto/store-key-file";
+import { tryWrite } from "@skein/common/system/fs/background-writes";
 import { useBallast } from "@skein/common/system/fs/ballast";
 import { setEvictor } from "@skein/common/system/fs/disk-space";
 import { lockDirectory } from "@skein/common/system/fs/lock-file";
@@ -64,6 +67,7 @@ import { ClusterImageStore } from "./images/cluster-images.ts";
 import { LogCopyStore } from "./log-copies/log-copies.ts";
 import { Manager } from "./manager.ts";
 import { StoreRecorder } from "./recording/store-recorder.ts";
+import { DISK_POLL_MS } from "./replication/disk-watch.ts";
 import { EXPULSION_MESSAGES } from "./replication/member-messages.ts";
 import { listManagerAddresses } from "./replication/redirect.ts";
 import {
@@ -331,7 +335,7 @@ function createManager(adapters: Adapters, { member, opened }: OpenedMemberLog):
     storage,
     recovered,
     state,
-    fatal: (reason) => stop(reason),
+    fatal: (reason) => void stopWhenWritable(reason),
     recorder: recording?.recorder,
     tape: recording?.tape,
     onGarbage: (bytes) => sweeper.noteGarbage(bytes),
@@ -445,6 +449,16 @@ function handleUncaughtErrors({ log: logger, metrics }: Adapters): void {
   };
   process.on("uncaughtException", caught);
   process.on("unhandledRejection", caught);
+}
+
+/** An only manager could not start again on a failed disk, and no other would report that. */
+async function stopWhenWritable(reason: string): Promise<void> {
+  const isAlone = running?.ready && running.status().raft.configuration.voters.length === 1;
+  if (isAlone && /\b(EROFS|EIO)\b/.test(reason)) {
+    log?.write("error", "waiting for the disk", { reason });
+    while (await tryWrite(stateDir)) await sleep(DISK_POLL_MS);
+  }
+  stop(reason);
 }
 
 function stop(reason: string): never {

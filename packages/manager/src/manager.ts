@@ -75,6 +75,7 @@ export class Manager {
   readonly storeNow = () => this.#state.time.now();
   /** Empty unless this manager leads. */
   readonly listJobProgress = (setId: string) => this.#duties?.listJobProgress(setId) ?? [];
+  readonly getWriteFaults = () => this.#duties?.writeFaults;
   #ready = false;
   #isColdStart = true;
   #lastLeaderNode: string | undefined;

@@ -8,7 +8,7 @@
  *   the same with `--keep-tasks`          the tasks run on, and the next worker adopts them.
  *   SIGUSR2, or SIGTERM while systemd     its tasks are drained and stopped in any case, and what
  *   shuts down                            the node needs at the next boot is kept.
- *   kill -9, a crash, a broken database   the tasks run on, and the next worker adopts them.
+ *   kill -9, or a crash                   the tasks run on, and the next worker adopts them.
  *   the launcher dies                     nothing ends; the channel just closes.
  */
 

@@ -66,7 +66,7 @@ export class WriterNode {
       builder: new ImageBuilder({ images, stateDir, entry: SPAWNER.href, log }),
       gossip: () => ({}),
       recorded: async () => ({ wall: 0, segments: [] }),
-      audit: () => [],
+      audit: async () => [],
       metricsText: async () => "",
       bug: (error) => console.log(error),
     });

@@ -2,6 +2,7 @@
 
 import type { Counts } from "../report.ts";
 import type { SimRandom } from "../sim-random.ts";
+import { failDisk } from "./failed-disks.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { World } from "./world.ts";
 import { setWrongClock } from "./wrong-clocks.ts";
@@ -68,6 +69,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     node.slowDisk(random.between(5, 200));
     return () => node.slowDisk(1);
   },
+  "hung disk": (world, random) => failDisk(random.pick(world.nodes), "hung"),
+  "read-only disk": (world, random) => failDisk(random.pick(world.nodes), "read-only"),
   "slow network": (world, random) => {
     world.network.setLatency([1, random.between(20, 150)]);
     return () => world.network.setLatency(undefined);

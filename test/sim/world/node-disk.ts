@@ -5,6 +5,9 @@ import type { SimProcessClock } from "../sim-clock.ts";
 import { type DiskCall, SimDisk } from "../sim-disk.ts";
 import type { SimRandom } from "../sim-random.ts";
 
+const NO_TIMER = { cancel: () => undefined };
+const READS: readonly string[] = ["open", "list", "read", "size", "close"];
+
 export class NodeDisk {
   readonly disk: SimDisk;
   #process: SimProcessClock | undefined;
@@ -12,18 +15,41 @@ export class NodeDisk {
   slowness = 1;
   /** If set, every sync takes this long. */
   syncMs: number | undefined;
+  /** While the disk hangs: the completions of its writes. */
+  #hung: (() => void)[] | undefined;
 
   constructor(random: SimRandom) {
     const clock: Clock = {
       now: () => this.#process?.now() ?? instant(0),
       wall: () => this.#process?.wall() ?? wallTime(0),
       // A completion is an outside event, so a paused process gets it when it resumes.
-      after: (delayMs, what) =>
-        this.#process?.deliver(delayMs, what) ?? { cancel: () => undefined },
+      after: (delayMs, what) => {
+        const process = this.#process;
+        if (Number.isFinite(delayMs)) return process?.deliver(delayMs, what) ?? NO_TIMER;
+        this.#hung?.push(() => process?.deliver(0, what));
+        return NO_TIMER;
+      },
     };
-    const latency = (call: DiskCall): number =>
-      call.isSynced ? (this.syncMs ?? (this.slowness * random.between(500, 3000)) / 1000) : 0.02;
+    const latency = (call: DiskCall): number => {
+      if (this.#hung !== undefined && !READS.includes(call.kind)) return Number.POSITIVE_INFINITY;
+      if (!call.isSynced) return 0.02;
+      return this.syncMs ?? (this.slowness * random.between(500, 3000)) / 1000;
+    };
     this.disk = new SimDisk({ clock, random, latency });
+  }
+
+  hang(): void {
+    this.#hung ??= [];
+  }
+
+  turnReadOnly(): void {
+    this.disk.setFault(({ kind }) => (READS.includes(kind) ? undefined : "io"));
+  }
+
+  repair(): void {
+    this.disk.setFault(undefined);
+    for (const complete of this.#hung ?? []) complete();
+    this.#hung = undefined;
   }
 
   attach(process: SimProcessClock): void {

@@ -11,6 +11,7 @@ import { checkLinearizable } from "../../linearizability/explain.ts";
 import { Clients } from "../clients/clients.ts";
 import { OPERATIONS_MIN, SeedError, type SeedReport, VIRTUAL_MS_MIN } from "../report.ts";
 import { managersAgree, routesAgree, SafetyChecks, served } from "./checks.ts";
+import { tryFailedDisk } from "./failed-disks.ts";
 import { injectFaults } from "./faults.ts";
 import { Operator, serviceSpec } from "./operator.ts";
 import { tryQuorumRecovery } from "./quorum-recovery.ts";
@@ -28,6 +29,7 @@ export function runSeed({ seed, faultMs = FAULT_MS }: SeedOptions): SeedReport {
   const managers = 1 + 2 * (seed % 3);
   const options = { seed, managers, workers: 2 + (seed % 4) };
   trySlowDisks(options);
+  tryFailedDisk(options);
   tryQuorumRecovery(seed);
   const world = new World(options);
   try {

@@ -265,7 +265,6 @@ export class SimNode {
       startsMax: 2,
       log: this.#log("worker"),
       metrics: noMetrics,
-      fatal: (reason) => assert(false, () => `${this.name}: ${reason}`),
       published: () => undefined,
       trusted: ({ removed }) => {
         this.#denied = removed;
@@ -276,6 +275,7 @@ export class SimNode {
     });
     this.#hasWorkerStarted = false;
     this.#worker.start((error) => {
+      if (error?.includes("simulated io")) return this.killWorker();
       assert(error === undefined, () => `${this.name}: ${error}`);
       this.#hasWorkerStarted = true;
     });
@@ -366,6 +366,10 @@ export class SimNode {
   /** Slows the manager's syncs by this factor. 1 restores normal speed. */
   slowDisk(slowness: number): void {
     this.#managerDisk.slowness = slowness;
+  }
+
+  get disks(): readonly NodeDisk[] {
+    return [this.#managerDisk, this.#workerDisk];
   }
 
   /** Makes every sync on this machine take the same time. */

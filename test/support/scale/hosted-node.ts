@@ -63,9 +63,6 @@ export async function startHostedNode(
     taskDefaults: { env: {} },
     startsMax: 2,
     published: () => undefined,
-    fatal: (reason) => {
-      throw new Error(`${node.name}: ${reason}`);
-    },
   });
   const error = await new Promise<string | undefined>((resolve) => worker.start(resolve));
   if (error !== undefined) throw new Error(`${node.name}: ${error}`);

@@ -106,8 +106,8 @@ export interface ProgramOptions {
 
 /** Give at least one delay. 0 removes a delay, and one that is left out stays as it is. */
 export interface SlowOptions {
-  /** Added to every sync of Skein's own files. At most 10,000. */
-  readonly diskMs?: number;
+  /** Added to every sync of Skein's own files. At most 10,000. With "hang", none completes. */
+  readonly diskMs?: number | "hang";
   /** Delays what the node sends to other nodes, and so each round trip. At most 5,000. */
   readonly linkMs?: number;
 }

@@ -65,7 +65,7 @@ export async function startTestCluster(
 
 function slowFlags({ diskMs, linkMs }: SlowOptions): readonly string[] {
   return [
-    ...(diskMs === undefined ? [] : [`--disk=${diskMs}ms`]),
+    ...(diskMs === undefined ? [] : [`--disk=${diskMs}${diskMs === "hang" ? "" : "ms"}`]),
     ...(linkMs === undefined ? [] : [`--link=${linkMs}ms`]),
   ];
 }

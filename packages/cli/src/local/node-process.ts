@@ -1,8 +1,10 @@
 /** Forks one process of a node, with an IPC channel and its output going to the node's log. */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { NODE_THREAD_POOL } from "@skein/common/limits";
 import { decodeWith } from "@skein/common/schema";
 import { buildManagerEnvironment } from "@skein/common/system/config/manager-environment";
 import type { MessageFromLauncher, MessageToLauncher } from "@skein/common/wire/local-messages";
@@ -64,5 +66,5 @@ function getEntryPath(kind: NodeProcessKind): string {
 /** Drops NODE_OPTIONS. They are meant for one process: ten nodes must not wait for a debugger. */
 function environment(): NodeJS.ProcessEnv {
   const { NODE_OPTIONS: _options, SKEIN_LAUNCHER: _launcher, ...rest } = process.env;
-  return rest;
+  return { ...NODE_THREAD_POOL, ...rest };
 }

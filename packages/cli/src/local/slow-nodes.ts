@@ -6,6 +6,7 @@
  * commands/local/unaffected.ts reports, clients' connections, certificate requests, WebSocket
  * pings, and a manager's recovery of its log at its start.
  */
+import { DISK_HANG_MS } from "@skein/common/limits";
 import type { InjectedDelays } from "@skein/common/wire/local-messages";
 
 export const NO_DELAYS: InjectedDelays = { diskMs: 0, linkMs: 0 };
@@ -32,6 +33,7 @@ export function withDelays(
 export function formatDelays({ diskMs, linkMs }: InjectedDelays): string {
   const format = (name: string, ms: number): readonly string[] => {
     if (ms === 0) return [];
+    if (ms === DISK_HANG_MS) return [`${name} hangs`];
     return [`${name} +${ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`}`];
   };
   return [...format("disk", diskMs), ...format("link", linkMs)].join(", ");

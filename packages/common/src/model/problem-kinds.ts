@@ -31,6 +31,7 @@ export const PROBLEM_SEVERITIES = {
   "proxy-restarted": "warning",
   "pool-exhausted": "warning",
   "disk-unmounted": "critical",
+  "disk-failed": "critical",
   "disk-full": "critical",
   "disk-low": "warning",
   "manager-without-vote": "warning",

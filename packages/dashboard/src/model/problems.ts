@@ -37,6 +37,7 @@ export const PROBLEM_TITLES: Readonly<Record<string, string>> = {
   "pool-exhausted": "The proxy of * is at a limit",
   "node-degraded": "A part of * does not work",
   "disk-unmounted": "A disk of * is not mounted",
+  "disk-failed": "* cannot write to its disk",
   "disk-full": "The disk of * is full",
   "disk-low": "* is low on disk space",
   "manager-without-vote": "* cannot vote",

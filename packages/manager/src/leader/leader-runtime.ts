@@ -12,9 +12,11 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, Network } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
+import type { MachineFault } from "@skein/common/model/machine-fault";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { Node } from "@skein/common/model/node";
 import { explainOldNode, isBelowFloor } from "@skein/common/model/version-floor";
+import { findWriteFault } from "@skein/common/model/write-fault";
 import type { Recorder } from "@skein/common/recording/recorder";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
@@ -97,6 +99,8 @@ export class LeaderRuntime {
   readonly #jobs: JobServer;
   readonly listJobProgress = (setId: string) => this.#jobs.listProgress(setId);
   readonly #faults: LinkFaultReporter;
+  /** What the nodes last reported. The store lacks it if the managers cannot write either. */
+  readonly writeFaults = new Map<string, MachineFault | undefined>();
   #successor: { readonly address: string | undefined; readonly until: number } | undefined;
   #nextConnection = 1;
   #closed = false;
@@ -209,6 +213,8 @@ export class LeaderRuntime {
       const { value } = message;
       const respond = (response: object) =>
         this.#links.get(connection)?.link.send(encode(response));
+      if (value.kind === "hello" || value.kind === "description")
+        this.writeFaults.set(nodeId, findWriteFault(value.description));
       if (value.kind === "hello" && isBelowFloor(value.description.engineVersion)) {
         const reason = explainOldNode(value.description.engineVersion);
         this.#links.get(connection)?.link.close(formatLinkRejection(reason));

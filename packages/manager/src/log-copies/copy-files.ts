@@ -29,8 +29,8 @@ export class LogCopyFiles {
   readonly #files = new Map<string, LogCopyFile>();
   /** Files known to end with a complete part. Empty after a restart (V2). */
   readonly #intact = new WeakSet<LogCopyFile>();
-  /** Each file's latest write. Writes are chained because a node may have two links at once. */
-  readonly #writes = new WeakMap<LogCopyFile, Promise<void>>();
+  /** The latest append. They run in turn: a node may have two links, and the disk may hang. */
+  #latest: Promise<void> = Promise.resolve();
 
   private constructor(directory: string) {
     this.#directory = directory;
@@ -77,14 +77,9 @@ export class LogCopyFiles {
   async append(nodeId: NodeId, taskId: TaskId, parts: readonly TaskLogChunk[]): Promise<void> {
     const file = this.getOrAdd(nodeId, taskId);
     if (file === undefined) return;
-    const write = (this.#writes.get(file) ?? Promise.resolve()).then(() =>
-      this.#write(file, parts),
-    );
+    const write = this.#latest.then(() => this.#write(file, parts));
     // A failure reaches the caller but does not block the next write.
-    this.#writes.set(
-      file,
-      write.catch(() => undefined),
-    );
+    this.#latest = write.catch(() => undefined);
     await write;
   }
 

@@ -22,11 +22,12 @@ export function createRaftHost(options: RaftHostOptions): EffectHost<RaftEffect,
       options.watch?.writeBegan();
       options.storage.persist(batch.filter(isPersist), (error) => {
         options.watch?.writeEnded();
-        done(error);
+        // To Raft, a failed write hangs. An only manager can then go on reporting its status.
+        if (error === undefined) done(undefined);
+        else fatal(error);
       });
     },
     persisted: (upTo) => ({ kind: "persisted", upTo }),
-    failed: fatal,
   };
 }
 

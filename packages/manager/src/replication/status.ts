@@ -1,4 +1,5 @@
 /** What a manager knows of Raft and of the other managers. */
+import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { LogEnd } from "./peer-messages.ts";
 
 export interface ManagerLog {
@@ -44,6 +45,8 @@ export interface ReplicationStatus {
   readonly logs?: readonly ManagerLog[];
   /** The managers of another side that leads too (split-brain.ts). */
   readonly rivals?: readonly string[];
+  /** By node id. Only the leader has them. */
+  readonly writeFaults?: ReadonlyMap<string, MachineFault | undefined> | undefined;
   readonly quorum: { readonly voters: number; readonly contact: number };
   readonly commit: number;
   readonly applied: number;

@@ -8,9 +8,9 @@
  *   B2. A damaged or half-written tail is cut off at the last whole frame, counted and logged. The
  *       engine still finds the tasks that it described.
  *   B3. A journal of a newer format is refused, not cut.
- *   B4. On a full disk `append` still succeeds, so that tasks can still be stopped. Entries
- *       stay in memory until the whole journal can be rewritten. A crash before that loses them
- *       like a damaged tail (B2).
+ *   B4. If a write fails or hangs, `append` still succeeds, so that tasks can still be stopped.
+ *       Entries stay in memory until the whole journal can be rewritten, so a failed sync is never
+ *       repeated on its file. A crash before that loses them like a damaged tail (B2).
  */
 
 import type { Clock, Timer } from "@skein/common/io/clock";
@@ -25,7 +25,7 @@ import { databaseEntrySchema, type TaskDatabaseEntry, type TaskRecord } from "./
 const RECORD_BYTES_MAX = 8 * 1024 * 1024;
 /** A journal is rewritten at this multiple of its live records, so that the rewrite pays off. */
 const JOURNAL_REWRITE_RATIO = 4;
-/** Pause before a journal is rewritten after a write failed for lack of space. */
+/** Pause before a journal is rewritten after a write failed. */
 const JOURNAL_RETRY_MS = 1000;
 /** A journal longer than this is refused: it cannot be ours. */
 const JOURNAL_BYTES_MAX = 256 * 1024 * 1024;
@@ -42,6 +42,8 @@ export interface TaskDatabaseDeps {
   readonly metrics: Metrics;
   /** A journal longer than this is rewritten when most of its entries are obsolete. */
   readonly rewriteBytes: number;
+  /** Gets the result of each append that was written. */
+  readonly wrote?: (error: DiskError | undefined) => void;
 }
 
 export interface TaskDatabaseContents {
@@ -88,7 +90,11 @@ export class TaskDatabase {
   #size: number;
   #liveBytes: number;
   #appends = 0;
-  /** Set while the journal lacks entries (B4). */
+  /** The journal lacks entries (B4). */
+  #isBehind = false;
+  #isFull = false;
+  /** Completes the append that is being written. */
+  #waiting: (() => void) | undefined;
   #retry: Timer | undefined;
   #isClosed = false;
 
@@ -113,22 +119,40 @@ export class TaskDatabase {
   }
 
   /** Makes the entries durable with one sync. One call at a time. */
-  append(entries: readonly TaskDatabaseEntry[], done: (error: string | undefined) => void): void {
+  append(entries: readonly TaskDatabaseEntry[], done: () => void): void {
     const frames = entries.map((entry) => this.#keep(entry));
     this.#appends += 1;
-    if (this.isBehind()) return void this.#deps.clock.after(0, () => done(undefined));
+    if (this.#isBehind) return void this.#deps.clock.after(0, done);
+    this.#waiting = done;
     this.#write(concatenate(frames), (failure) => {
-      if (failure?.error.code !== "no-space")
-        return done(failure && describe(failure.verb, failure.error));
-      this.#deps.log.write("error", "no space left for the task database; tasks keep running");
-      this.#catchUpAfter(JOURNAL_RETRY_MS);
-      done(undefined);
+      if (failure !== undefined) {
+        const error = describe(failure.verb, failure.error);
+        this.#deps.log.write("error", "task database not written; tasks keep running", { error });
+        this.#isBehind = true;
+        this.#isFull = failure.error.code === "no-space";
+      }
+      if (this.#isBehind) this.#catchUpAfter(JOURNAL_RETRY_MS);
+      this.#deps.wrote?.(failure?.error);
+      this.#release();
     });
   }
 
-  /** The disk was full, and the journal lacks entries. */
-  isBehind(): boolean {
-    return this.#retry !== undefined;
+  /** From now on no append waits for the disk, until the journal has been rewritten (B4). */
+  stopWaiting(): void {
+    if (!this.#isBehind && this.#waiting === undefined) this.#catchUpAfter(JOURNAL_RETRY_MS);
+    this.#isBehind = true;
+    this.#release();
+  }
+
+  /** The journal lacks entries, because the disk is full. */
+  isFull(): boolean {
+    return this.#isFull;
+  }
+
+  #release(): void {
+    const done = this.#waiting;
+    this.#waiting = undefined;
+    done?.();
   }
 
   #catchUpAfter(waitMs: number): void {
@@ -136,9 +160,10 @@ export class TaskDatabase {
     this.#retry = this.#deps.clock.after(waitMs, () => {
       const appends = this.#appends;
       this.#rewrite((failure) => {
+        this.#isFull = failure?.error.code === "no-space";
         if (failure !== undefined) return this.#catchUpAfter(JOURNAL_RETRY_MS);
         if (appends !== this.#appends) return this.#catchUpAfter(0);
-        this.#retry = undefined;
+        this.#isBehind = false;
         this.#deps.log.write("info", "task database writes resumed");
       });
     });

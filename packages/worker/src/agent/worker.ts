@@ -8,8 +8,9 @@ import type { LeaderlessTask } from "@skein/common/api/machine-info";
 import { must, unreachable } from "@skein/common/assert";
 import { type EffectHost, type EffectTiming, StateMachineDriver } from "@skein/common/host/driver";
 import type { TaskId } from "@skein/common/ids";
-import type { Disk } from "@skein/common/io/disk";
+import type { Disk, DiskError } from "@skein/common/io/disk";
 import type { LinkAcceptor, LinkPath, Listener } from "@skein/common/io/network";
+import { MACHINE_FAULTS_MAX, type MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -23,7 +24,7 @@ import type {
 } from "../dataplane/protocol.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
 import type { PathDirectory } from "../discovery/path-peers.ts";
-import type { AdoptedTask, EngineEvent, TaskEngine } from "../engine/engine.ts";
+import type { AdoptedTask, EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
 import type { TaskWatchdog } from "../engine/guard/watchdog.ts";
 import type { VolumeDisk } from "../engine/volumes/disk.ts";
 import { LogServer } from "../logs/log-server.ts";
@@ -47,6 +48,8 @@ import type { TaskDatabaseEntry, TaskRecord } from "./task-record.ts";
 import { type JobHost, JobRunner } from "./volumes/job-runner.ts";
 import { VolumeReporter } from "./volumes/reporter.ts";
 import { VolumeStartGuard } from "./volumes/start-guard.ts";
+import { WriteGuard } from "./write-guard.ts";
+import { WriteWatch, type WriteWatchDeps } from "./write-watch.ts";
 
 /** The task database's journal is never compacted while it is smaller than this. */
 const JOURNAL_REWRITE_BYTES = 1024 * 1024;
@@ -61,6 +64,7 @@ export interface WorkerDeps
   extends GossipHostDeps,
     LeaderLinksDeps,
     IngressStateDeps,
+    WriteWatchDeps,
     RemovalFilterDeps {
   /** The node's state directory; the engine keeps its tasks in `tasks/` below it. */
   readonly disk: Disk;
@@ -83,8 +87,8 @@ export interface WorkerDeps
   readonly restartGate?: RestartGate;
   /** Absent: a task with secrets or configs starts only under a leader. */
   readonly keptFiles?: KeptFiles;
-  /** The task database failed: the process must end; the tasks run on. */
-  readonly fatal: (reason: string) => void;
+  /** The disk has stopped taking writes, or takes them again. */
+  readonly writesChanged?: (hasFault: boolean) => void;
   /** Receives the leader's notices about this node's role, root certificates and removed nodes. */
   readonly trusted?: (notice: CaUpdate) => void;
   /** The agent dials no manager before `openSession` is called. */
@@ -107,6 +111,7 @@ export interface WorkerInfo {
   readonly running: number;
   /** The number of exited tasks that the agent still holds. */
   readonly ended: number;
+  readonly writeFault?: MachineFault;
 }
 
 /** Call `start` once. The worker then serves until `leave` completes or `close` is called. */
@@ -119,6 +124,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   readonly volumeReporter: VolumeReporter | undefined;
   readonly #volumeJobs: JobRunner | undefined;
   readonly #volumeGuard: VolumeStartGuard;
+  readonly #writes: WriteWatch;
+  readonly #writeGuard: WriteGuard;
   readonly #restarts: RestartHost;
   readonly #gate: PeerGate;
   readonly #gossip: GossipHost;
@@ -136,7 +143,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   /** The store's index at this process's first session. Earlier ones knew no later version. */
   readonly firstIndex = () => this.#firstIndex;
   /** True while the task database waits for disk space. */
-  readonly cannotWrite = () => this.#database?.isBehind() === true;
+  readonly cannotWrite = () => this.#database?.isFull() === true;
   /** Makes the health path answer 503. Returns how long to wait before `leave`. */
   readonly failHealthCheck = () => this.#ingress.failHealthCheck();
 
@@ -153,7 +160,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       defaults: deps.taskDefaults,
       random: deps.random,
       wall: () => clock.wall(),
-      describe: deps.describe,
+      describe: () => this.#describe(),
       startsMax: deps.startsMax,
       restartsLocally: deps.restartsLocally ?? true,
     };
@@ -171,6 +178,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       report: () => this.volumeReporter?.report(),
       deliver: (event) => this.#fromEngine(event),
     });
+    this.#writes = new WriteWatch(deps, (fault) => this.#writesChanged(fault));
+    this.#writeGuard = new WriteGuard(agent, (event) => this.#fromEngine(event));
     const submit = (input: AgentInput): void => this.#submit(input);
     const filtered = filterRemovals(deps, config.managers);
     this.#gate = new PeerGate(filtered, {
@@ -207,12 +216,14 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     dataPlane.onMessage((message) => this.#fromDataPlane(message));
     dataPlane.onFramed?.((report) => this.#gossip.onFramed(report));
     this.#engine.onEvent((event) => this.#volumeGuard.handle(event));
-    const deps = { ...this.#deps, rewriteBytes: JOURNAL_REWRITE_BYTES };
+    const wrote = (error: DiskError | undefined): void => this.#writes.record(error);
+    const deps = { ...this.#deps, rewriteBytes: JOURNAL_REWRITE_BYTES, wrote };
     openTaskDatabase(deps, (error, database) => {
       if (database === undefined) return done(error);
       this.#database = database;
       this.#engine.adopt((found) => {
         this.#restore(database, found);
+        this.#writes.start();
         this.#listen(extraPaths, done);
       });
     });
@@ -240,6 +251,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     return {
       connected,
       managers,
+      ...(this.#writes.fault && { writeFault: this.#writes.fault }),
       get running() {
         return count("running");
       },
@@ -328,6 +340,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#driver.close();
     this.#engine.close();
     this.#volumeGuard.close();
+    this.#writes.close();
     this.#volumeJobs?.close();
     this.#gate.close();
     this.#gossip.close();
@@ -358,19 +371,14 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     const entries: TaskDatabaseEntry[] = [];
     for (const effect of batch) if (effect.kind === "save") entries.push(effect.entry);
     const began = this.#deps.clock.now();
-    must(this.#database, "the task database").append(entries, (error) => {
+    must(this.#database, "the task database").append(entries, () => {
       const tookMs = this.#deps.clock.now() - began;
       this.#deps.metrics.observeMs("skein_task_database_append_seconds", tookMs);
       for (const entry of entries) if (entry.kind === "task") this.#noteFinalEnd(entry.record);
-      done(error);
+      done(undefined);
     });
     for (const entry of entries) this.#noteEnd(entry);
     this.#restarts.prune();
-  }
-
-  failed(error: string): void {
-    this.#deps.log.write("error", "task database failed", { error });
-    this.#deps.fatal(error);
   }
 
   perform(effect: AgentEffect): void {
@@ -385,12 +393,11 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "prepare":
         this.tailer.expect(effect.spec.taskId);
         this.#taskChanged(effect.spec.taskId);
-        return this.#volumeGuard.whenUsable(effect.spec.taskId, () =>
-          this.#engine.prepare(effect.spec),
-        );
+        return this.#prepare(effect.spec);
       case "start":
-        if (!this.#volumeGuard.checkVolumes(effect.taskId)) return undefined;
-        return this.#engine.start(effect.taskId);
+        return this.#writeGuard.admit(effect.taskId, () => {
+          if (this.#volumeGuard.checkVolumes(effect.taskId)) this.#engine.start(effect.taskId);
+        });
       case "check":
         return this.#engine.check(effect.spec);
       case "stop":
@@ -398,7 +405,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       case "remove":
         this.tailer.finish(effect.taskId);
         this.#taskChanged(effect.taskId);
-        return this.#engine.remove(effect.taskId);
+        return this.#writeGuard.whenWritable(() => this.#engine.remove(effect.taskId));
       case "ask-gate":
         return this.#restarts.ask(effect.requests);
       case "restarted":
@@ -426,6 +433,29 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       default:
         return unreachable(effect);
     }
+  }
+
+  #prepare(spec: RunSpec): void {
+    this.#writeGuard.admit(spec.taskId, () =>
+      this.#volumeGuard.whenUsable(spec.taskId, () => this.#engine.prepare(spec)),
+    );
+  }
+
+  #describe(): NodeDescription {
+    const description = this.#deps.describe();
+    const { fault } = this.#writes;
+    if (fault === undefined) return description;
+    const faults = [fault, ...(description.faults ?? [])].slice(0, MACHINE_FAULTS_MAX);
+    return { ...description, faults };
+  }
+
+  /** The leader learns of the fault first, so that it places the tasks that are given up elsewhere. */
+  #writesChanged(fault: MachineFault | undefined): void {
+    this.#deps.log.write(fault ? "error" : "info", fault?.problem ?? "its disk takes writes again");
+    this.#deps.writesChanged?.(fault !== undefined);
+    this.descriptionChanged();
+    this.#writeGuard.setFault(fault);
+    if (fault !== undefined) this.#database?.stopWaiting();
   }
 
   #dial(effect: Extract<AgentEffect, { readonly kind: "dial" }>): void {
@@ -510,7 +540,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
 
   #noteFinalEnd({ assignment, status }: TaskRecord): void {
     const isWithdrawn = assignment.desired === "shutdown" || assignment.desired === "remove";
-    if (isWithdrawn && isTerminal(status.state)) this.#deps.endedForGood?.(assignment);
+    if (isWithdrawn && isTerminal(status.state))
+      this.#writeGuard.whenWritable(() => this.#deps.endedForGood?.(assignment));
   }
 
   #fromDataPlane(message: MessageFromDataPlane): void {

@@ -103,8 +103,8 @@ const HANDLERS: Partial<Record<RouteName, Handler<State>>> = {
   "machine-volume-changes": serveVolumeChanges,
   "path-check": checkPaths,
   "skein-gossip": (deps) => json(deps.gossip()),
-  "skein-audit": (deps, { query }) =>
-    json(deps.audit(Number(query.get("tail") ?? NODE_AUDIT_LINES))),
+  "skein-audit": async (deps, { query }) =>
+    json(await deps.audit(Number(query.get("tail") ?? NODE_AUDIT_LINES))),
   "skein-recording": async (deps, { query }) => {
     const lastMs = parseRecordingWindow(query);
     if (!lastMs.ok) return errorReply(400, "bad-request", lastMs.error);

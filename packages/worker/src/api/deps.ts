@@ -65,7 +65,7 @@ export interface ContainerDeps {
   /** What this node's processes recorded in the last `lastMs`. */
   readonly recorded: (lastMs: number) => Promise<NodeRecording>;
   /** The newest lines of this node's audit trail. */
-  readonly audit: (lines: number) => readonly object[];
+  readonly audit: (lines: number) => Promise<readonly object[]>;
   /** Every metric of this node's worker, the data plane's included. */
   readonly metricsText: () => Promise<string>;
   readonly defaults: TaskDefaults;

@@ -78,7 +78,7 @@ describe("the Engine API of a worker node", () => {
       standalone: NO_STANDALONE_CONTAINERS,
       volumes: new VolumeStore(join(directory, "volumes"), Date.now),
       gossip: () => ({}),
-      audit: () => [],
+      audit: async () => [],
       recorded: async () => ({ wall: 0, segments: [] }),
       metricsText: () => Promise.resolve(""),
       defaults: { env: {} },

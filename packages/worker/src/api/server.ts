@@ -8,6 +8,7 @@ import { NOT_A_MANAGER_MESSAGE } from "@skein/common/api/api-version";
 import type { ClusterProblem, NonManagerStatusResponse } from "@skein/common/api/status-response";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { toDialledAddress } from "@skein/common/model/port-map";
+import { classifyProblem } from "@skein/common/model/problem-kinds";
 import { empty, errorReply, json, type Reply } from "@skein/common/system/http/reply";
 import {
   createRouter,
@@ -115,11 +116,20 @@ async function serveInfo({ config, info, images, expiry, removal }: WorkerApiDep
 
 /** The worker's own status. Only a manager can report on the whole cluster. */
 function buildStatus({ config, info, expiry }: WorkerApiDeps): NonManagerStatusResponse {
-  const { connected, managers, running } = info();
+  const { connected, managers, running, writeFault } = info();
   const { name, nodeId, role, address } = config;
   const node = { id: nodeId, name, role, address };
-  const problems = expiry?.problems() ?? [];
-  const known = problems.length > 0 && { problems: [...problems] };
+  const problems = [...(expiry?.problems() ?? [])];
+  if (writeFault !== undefined) {
+    const { problem, remedy } = writeFault;
+    problems.push({
+      ...classifyProblem("disk-failed", name),
+      object: `node ${name}`,
+      problem,
+      remedy,
+    });
+  }
+  const known = problems.length > 0 && { problems };
   return {
     node,
     stale: true,

@@ -24,7 +24,7 @@ const TAIL_FAST_MS = 100;
 /** How long a task's output is polled fast after its last write. */
 const TAIL_FAST_FOR_MS = 2000;
 /** Output files polled at once: the thread pool has other work too. */
-const TAIL_PARALLEL_MAX = 16;
+const TAIL_PARALLEL_MAX = 4;
 
 export interface LogTailerDeps {
   readonly disk: Disk;

@@ -5,6 +5,8 @@
 
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
+import { countDeviceWrites } from "@skein/common/system/fs/file-system";
+import { setDiskFailed } from "@skein/common/system/fs/slow-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
 import { createTlsNetwork } from "@skein/common/system/link/tls-network";
@@ -258,7 +260,8 @@ function createWorker(
     trusted: (notice) => events.emit("trusted", notice),
     removed: () => endRemovedManager(context),
     published: announcePorts(planes.dataPlane),
-    fatal,
+    countDeviceWrites: () => countDeviceWrites(stateDir),
+    writesChanged: setDiskFailed,
   });
 }
 
@@ -301,7 +304,7 @@ function createApi(context: NodeContext, parts: ApiParts, { leave, bug }: Worker
         connected: worker.info().connected,
         diskLevel: parts.machine.diskLevel,
       }),
-    checkMachine: () => diagnosis.check(),
+    checkMachine: () => diagnosis.check(worker.info().writeFault),
     recorded: (lastMs) => exportNodeRecording(stateDir, recording, lastMs),
     checkPromotion: (leader) => checkPromotion(stateDir, config, leader),
     audit: (lines) => readAuditLog(stateDir, lines),

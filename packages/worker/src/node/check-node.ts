@@ -48,8 +48,9 @@ export class NodeDiagnosis {
     ];
   }
 
-  /** Runs every probe. Requests that arrive meanwhile share the run. */
-  check(): Promise<MachineCheckReport> {
+  /** Runs every probe, unless they cannot write. Requests that arrive meanwhile share the run. */
+  async check(writeFault?: MachineFault): Promise<MachineCheckReport> {
+    if (writeFault !== undefined) return { faults: [writeFault, ...this.faults()], notes: [] };
     this.#report ??= this.#check().finally(() => {
       this.#report = undefined;
     });

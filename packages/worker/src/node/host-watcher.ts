@@ -16,6 +16,7 @@ import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost, type NodeConfig } from "@skein/common/model/node-config";
 import type { PublishAddresses } from "@skein/common/model/publish-addresses";
 import { readNodeConfigFile } from "@skein/common/system/config/node-file";
+import { tryWrite, writeInBackground } from "@skein/common/system/fs/background-writes";
 import { restoreBallast } from "@skein/common/system/fs/ballast";
 import { makeRoom, measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { msUntilNextTick } from "@skein/common/system/system-clock";
@@ -122,8 +123,7 @@ export class HostWatcher {
   setManagers(addresses: readonly string[]): void {
     const names = this.#followed.managers.filter((address) => isIP(parseHost(address) ?? "") === 0);
     this.#followed = { ...this.#followed, managers: [...new Set([...addresses, ...names])] };
-    if (this.#options.config.local) this.#saveLocalManagers();
-    else this.#save();
+    this.#saveSoon();
   }
 
   /** For a node that knows none of these managers. The agent reads them when it starts again. */
@@ -140,7 +140,7 @@ export class HostWatcher {
   setPublishAddresses(publishAddresses: PublishAddresses | undefined): void {
     if (isDeepStrictEqual(publishAddresses, this.#followed.publishAddresses)) return;
     this.#followed = { ...this.#followed, publishAddresses };
-    this.#save();
+    if (!this.#options.config.local) this.#saveSoon();
   }
 
   async #poll(cannotWrite: boolean): Promise<void> {
@@ -152,7 +152,7 @@ export class HostWatcher {
     else if (!this.#hasBallast) this.#hasBallast = await restoreBallast();
     if (this.#options.config.local) return;
     this.#followHostname();
-    this.#save();
+    if (this.#saved !== this.#followed) this.#saveSoon();
     await this.#followAddress();
   }
 
@@ -202,6 +202,16 @@ export class HostWatcher {
     this.#followed = { ...this.#followed, name: to };
     this.#options.log.write("info", "hostname changed", { from, to });
     this.#options.changed();
+  }
+
+  /** Others write `node.json` too, so it is replaced synchronously, once the disk has responded. */
+  #saveSoon(): void {
+    const { stateDir, config, log } = this.#options;
+    writeInBackground("node.json", log, async () => {
+      await tryWrite(stateDir);
+      if (config.local) this.#saveLocalManagers();
+      else this.#save();
+    });
   }
 
   #save(): void {

@@ -1,11 +1,10 @@
 /** The cluster's ingress settings as last received. They apply until the node reaches a leader. */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import type { Log } from "@skein/common/io/log";
 import { type IngressSettings, ingressSettingsSchema } from "@skein/common/model/ingress-settings";
 import { decodeJson } from "@skein/common/schema";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { saveFile } from "@skein/common/system/fs/background-writes";
 
 export const INGRESS_FILE = "ingress.json";
 
@@ -20,13 +19,5 @@ export function writeIngressFile(
   settings: IngressSettings | undefined,
   log: Log,
 ): void {
-  const path = join(stateDir, INGRESS_FILE);
-  try {
-    if (settings === undefined) rmSync(path, { force: true });
-    else if (!isDeepStrictEqual(settings, readIngressFile(stateDir))) {
-      replaceFile(path, `${JSON.stringify(settings)}\n`);
-    }
-  } catch (error) {
-    log.write("warn", "cannot save the ingress settings", { error });
-  }
+  saveFile(join(stateDir, INGRESS_FILE), settings && `${JSON.stringify(settings)}\n`, log);
 }

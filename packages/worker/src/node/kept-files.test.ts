@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "@skein/common/io/log";
+import { flushBackgroundWrites } from "@skein/common/system/fs/background-writes";
 import { expect } from "chai";
 import { KeptFileStore } from "./kept-files.ts";
 
@@ -15,7 +16,7 @@ describe("the secrets and configs that a node keeps for restarts", () => {
     });
   const list = (name: string): readonly string[] => readdirSync(join(root, name));
 
-  beforeEach(() => {
+  beforeEach(async () => {
     root = mkdtempSync(join(tmpdir(), "skein-kept-"));
     const files = open();
     files.write(
@@ -23,6 +24,7 @@ describe("the secrets and configs that a node keeps for restarts", () => {
       { data: Buffer.from("{{.Node.ID}}"), isTemplate: true },
     );
     files.write({ id: "s1", kind: "secret" }, { data: Buffer.from("") });
+    await flushBackgroundWrites();
   });
 
   afterEach(() => rmSync(root, { recursive: true }));
@@ -37,11 +39,14 @@ describe("the secrets and configs that a node keeps for restarts", () => {
     expect(statSync(join(root, "memory", "kept.s1")).mode & 0o777).to.equal(0o600);
   });
 
-  it("count as missing if a crash has cut them off", () => {
+  it("count as missing if a crash has cut them off", async () => {
     for (let length = 16; length >= 0; length -= 1) {
       open().write({ id: "c1", kind: "config" }, { data: Buffer.from("{{.Node.ID}}") });
+      await flushBackgroundWrites();
       truncateSync(join(root, "disk", "kept.c1"), length);
-      expect([open().has("c1"), list("disk")]).to.deep.equal([false, []]);
+      expect(open().has("c1")).to.equal(false);
+      await flushBackgroundWrites();
+      expect(list("disk")).to.deep.equal([]);
     }
   });
 

@@ -6,11 +6,16 @@
  * A file is a checksum of the rest, a byte that marks a template, and the value. One that a crash
  * has cut off counts as missing.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { promises as fs, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Log } from "@skein/common/io/log";
 import type { TaskFile } from "@skein/common/model/secret";
+import {
+  readSavedFile,
+  saveFile,
+  writeInBackground,
+} from "@skein/common/system/fs/background-writes";
 import { syncPath } from "@skein/common/system/fs/replace-file";
 import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directories";
 import { crc32 } from "@skein/common/wire/crc32";
@@ -49,7 +54,7 @@ export class KeptFileStore implements KeptFiles {
   read(id: string): TaskFileValue | undefined {
     const path = this.#paths.get(id);
     try {
-      const bytes = readFileSync(path ?? "");
+      const bytes = readSavedFile(path ?? "");
       const body = bytes.subarray(CHECKSUM_BYTES);
       if (body.length === 0 || bytes.readUInt32LE(0) !== crc32(body)) return undefined;
       return { data: body.subarray(1), ...(body[0] === 1 && { isTemplate: true }) };
@@ -69,19 +74,22 @@ export class KeptFileStore implements KeptFiles {
       data,
     ]);
     bytes.writeUInt32LE(crc32(bytes.subarray(CHECKSUM_BYTES)));
-    const failed = (error: unknown): void => {
-      this.#paths.delete(id);
-      log.write("warn", `cannot keep a ${kind} for restarts`, { id, error: errorMessage(error) });
-    };
-    try {
-      if (kind === "config") mkdirSync(directory, { recursive: true, mode: 0o700 });
-      else if (!maybeCreateSecretRoot(directory)) return;
-      writeFileSync(path, bytes, { mode: 0o600 });
-    } catch (error) {
-      return failed(error);
+    if (kind === "config") {
+      writeInBackground(directory, log, async () => {
+        if (await fs.mkdir(directory, { recursive: true, mode: 0o700 }))
+          await syncPath(dirname(directory));
+      });
+      saveFile(path, bytes, log);
+      return void this.#paths.set(id, path);
     }
-    this.#paths.set(id, path);
-    if (kind === "config") void syncPaths([path, directory, dirname(directory)]);
+    try {
+      if (!maybeCreateSecretRoot(directory)) return;
+      writeFileSync(path, bytes, { mode: 0o600 });
+      this.#paths.set(id, path);
+    } catch (error) {
+      this.#paths.delete(id);
+      log.write("warn", "cannot keep a secret for restarts", { id, error: errorMessage(error) });
+    }
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
@@ -89,8 +97,11 @@ export class KeptFileStore implements KeptFiles {
   }
 
   #remove(id: string): void {
+    const { configDirectory, log } = this.#options;
+    const path = this.#paths.get(id) ?? "";
     try {
-      rmSync(this.#paths.get(id) ?? "", { force: true });
+      if (dirname(path) === configDirectory) saveFile(path, undefined, log);
+      else rmSync(path, { force: true });
       this.#paths.delete(id);
     } catch {
       // The next call of `keepOnly` tries again.
@@ -106,9 +117,4 @@ function listKeptFiles(directory: string | undefined): readonly string[] {
   } catch {
     return [];
   }
-}
-
-/** In the background, so that a slow disk delays no heartbeat. A lost file counts as missing. */
-async function syncPaths(paths: readonly string[]): Promise<void> {
-  for (const path of paths) await syncPath(path).catch(() => undefined);
 }

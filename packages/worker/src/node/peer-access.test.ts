@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { flushBackgroundWrites } from "@skein/common/system/fs/background-writes";
 import type { MemberInfo } from "@skein/gossip/protocol";
 import { expect } from "chai";
 import { PeerAccess } from "./peer-access.ts";
@@ -22,12 +23,13 @@ describe("a worker's list of demoted nodes", () => {
   const table = (role: MemberInfo["role"]) =>
     new Map([["n1", { name: "n1", role, address: "10.0.0.1:7946" }]]);
 
-  beforeEach(() => {
+  beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), "skein-peers-"));
     const peers = start();
     peers.setMembers(table("manager"), false);
     peers.setMembers(table("worker"), false);
     demoted = [];
+    await flushBackgroundWrites();
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
@@ -38,11 +40,12 @@ describe("a worker's list of demoted nodes", () => {
     }
   });
 
-  it("drops a node that a newer table promotes, also for the next start", () => {
+  it("drops a node that a newer table promotes, also for the next start", async () => {
     const peers = start();
     peers.setMembers(table("manager"), true);
     peers.setMembers(table("manager"), false);
     expect(demoted).to.deep.equal([]);
+    await flushBackgroundWrites();
     start();
     expect(demoted).to.deep.equal([]);
   });

@@ -12,7 +12,7 @@ import { errorMessage } from "@skein/common/error-message";
 import type { Log } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
 import { decodeWith, strings } from "@skein/common/schema";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { saveFile } from "@skein/common/system/fs/background-writes";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
 import type { MemberInfo } from "@skein/gossip/protocol";
 import * as v from "valibot";
@@ -98,11 +98,7 @@ export class PeerAccess {
   /** On a full disk the lists still apply until this process ends. */
   #save(): void {
     const { directory, log } = this.#deps;
-    try {
-      const saved = { removed: this.#removed, demoted: this.#demoted };
-      replaceFile(join(directory, FILE), JSON.stringify(saved));
-    } catch (error) {
-      log.write("warn", "cannot save the deny list", { error: errorMessage(error) });
-    }
+    const saved = { removed: this.#removed, demoted: this.#demoted };
+    saveFile(join(directory, FILE), JSON.stringify(saved), log);
   }
 }

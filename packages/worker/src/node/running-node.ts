@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LinkAcceptor } from "@skein/common/io/network";
 import { SHUTDOWN_TIMEOUT_MS } from "@skein/common/model/node-shutdown";
 import { isMarkedRemoved } from "@skein/common/system/config/removal-mark";
+import { flushBackgroundWrites } from "@skein/common/system/fs/background-writes";
 import { removeTaskSecrets } from "@skein/common/system/fs/secret-directories";
 import type { ProcessRecording } from "@skein/common/system/telemetry/node-recording";
 import type { Worker } from "../agent/worker.ts";
@@ -39,6 +40,9 @@ const RETURN_WITHIN_MS = 60_000;
  * system may kill the worker before they end, and leadership must be handed over by then.
  */
 const SHUTDOWN_HANDOVER_MS = 20_000;
+
+/** A node that stops waits this long for its last writes. */
+const FLUSH_MS_MAX = 5000;
 
 export interface StopNodeOptions {
   readonly reason: string;
@@ -132,8 +136,9 @@ export async function stopNode(
   // The manager stops after the tasks: it may be the leader, which must hear how they ended.
   await manager.stop();
   peers.copies.close();
-  machine.close();
   for (const close of node.closers) close();
+  await Promise.race([flushBackgroundWrites(), sleep(FLUSH_MS_MAX, undefined, { ref: false })]);
+  machine.close();
   peers.reach.close();
   worker.close();
   await node.recording?.close();

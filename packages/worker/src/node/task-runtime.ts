@@ -12,6 +12,7 @@ import { resumeRemovals } from "@skein/common/system/fs/remove-tree";
 import type { TlsNetwork } from "@skein/common/system/link/tls-network";
 import { saveTasksCgroup } from "@skein/common/system/process/background";
 import { findServiceUidRange } from "@skein/common/system/process/service-uids";
+import { isTmpfsClearedAtLogout } from "@skein/common/system/process/systemd";
 import type { JsonLog } from "@skein/common/system/telemetry/json-log";
 import { type Assignment } from "@skein/common/wire/dispatch-messages";
 import { getGatewayAddress } from "../agent/address.ts";
@@ -112,7 +113,12 @@ export function openTaskRuntime(
       prepareContainer,
       anonymousCopies,
     }),
-    watchdog: new GuardProcessWatchdog(directory, new URL("./guard.mjs", entry), log),
+    watchdog: new GuardProcessWatchdog(
+      directory,
+      new URL("./guard.mjs", entry),
+      log,
+      isTmpfsClearedAtLogout() ? undefined : secrets.root,
+    ),
   };
 }
 

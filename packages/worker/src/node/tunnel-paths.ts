@@ -14,7 +14,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Network } from "@skein/common/io/network";
 import { parseNodeAddress, parseNodeHost } from "@skein/common/relay/node-address";
 import { decodeJson } from "@skein/common/schema";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { saveFile } from "@skein/common/system/fs/background-writes";
 import * as v from "valibot";
 import { findOwnAddress } from "../dataplane/shell/listen-addresses.ts";
 import { ipv4Schema, type PathEndpoints, type PathPeer } from "../discovery/path-peers.ts";
@@ -132,11 +132,7 @@ export class TunnelPaths {
     if (this.own === undefined || isDeepStrictEqual(found, this.#found.get(id))) return;
     if (found === undefined) this.#found.delete(id);
     else this.#found.set(id, found);
-    try {
-      replaceFile(this.#file, JSON.stringify([...this.#found]));
-    } catch (error) {
-      this.#context.log.write("warn", "cannot save the nodes' private addresses", { error });
-    }
+    saveFile(this.#file, JSON.stringify([...this.#found]), this.#context.log);
     await this.#plane.setPrivateAddresses([...this.#found.values()]);
   }
 }

@@ -8,6 +8,7 @@ import {
   type ManagerStatusResponse,
 } from "@skein/common/api/status-response";
 import { explainEvenManagerCount, quorumSize } from "@skein/common/model/manager-count";
+import { WRITES_CHECK } from "@skein/common/model/write-fault";
 import type { ApiClient } from "../../api/client.ts";
 import { escapeLine } from "../../output/terminal.ts";
 import { plural } from "../../output/text.ts";
@@ -75,7 +76,8 @@ export async function printDiagnosis(
   const findings = [...problems, ...machines.findings];
   const isSevere =
     !quorum.hasQuorum ||
-    problems.some(({ kind }) => kind === "node-copied" || kind === "split-brain");
+    checked.findings.some(({ check }) => check === WRITES_CHECK) ||
+    problems.some(({ kind = "" }) => ["node-copied", "split-brain", "disk-failed"].includes(kind));
   setDoctorExitCode(flags, isSevere, findings.length > 0 || isIncomplete);
   if (flags.json === true)
     return printJson({ quorum, findings, notes: machines.notes, withoutLeader });

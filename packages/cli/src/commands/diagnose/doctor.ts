@@ -130,6 +130,7 @@ function findRemovedNodes(
 /** The local managers were examined directly. A majority may depend on joined ones too. */
 function isNotYetReported({ managers }: LocalManagers, problem: ClusterProblem): boolean {
   const kinds = [
+    "disk-failed",
     "process-stalled",
     "no-majority",
     "split-brain",

@@ -2,9 +2,12 @@
  * Checks machines for `skein doctor`, `install` and `swarm join`. A node of a cluster runs the
  * probes itself, as its own user. Otherwise this process runs them.
  */
+
 import { type MachineCheckReport, SELF_NODE_ID } from "@skein/common/api/machine-info";
 import { type ClusterProblem, isNonManagerStatus } from "@skein/common/api/status-response";
 import type { MachineFault } from "@skein/common/model/machine-fault";
+import { describeWriteFault } from "@skein/common/model/write-fault";
+import { tryWrite } from "@skein/common/system/fs/background-writes";
 import {
   checkSurroundings,
   runContainerProbes,
@@ -32,6 +35,9 @@ export async function checkThisMachine(
   options: SurroundingsOptions,
 ): Promise<MachineFindings> {
   const name = (fault: MachineFault): MachineProblem => ({ object: "this machine", ...fault });
+  const error = await tryWrite(stateDir);
+  if (/\b(EROFS|EIO)\b/.test(error ?? ""))
+    return { findings: [name(describeWriteFault(error))], notes: [] };
   const quick = runQuickProbes();
   // A local cluster runs there without containers, and nothing would remedy that.
   if (process.platform !== "linux") return { findings: [], notes: quick.map(name) };

@@ -1,5 +1,6 @@
 /** `skein kill|start|pause|resume|partition|slow|heal`: fault experiments on a local cluster. */
 
+import { DISK_HANG_MS } from "@skein/common/limits";
 import { fail, ok, type Result } from "@skein/common/result";
 import { InvalidArgumentError } from "commander";
 import { readPortMap } from "../../local/advertise.ts";
@@ -120,8 +121,8 @@ interface SlowFlags extends GlobalFlags {
 function addSlow(program: SkeinCommand): void {
   program
     .subcommand("slow <node...>", "Slow down the disk or network of nodes")
-    .option("--disk <delay>", "Add this delay to every sync (0 removes it)", (value) =>
-      parseDelay(value, SLOW_DISK_MS_MAX),
+    .option("--disk <delay>", 'Add this delay to every sync (0 removes it), or "hang"', (value) =>
+      value === "hang" ? DISK_HANG_MS : parseDelay(value, SLOW_DISK_MS_MAX),
     )
     .option(
       "--link <delay>",
@@ -130,6 +131,7 @@ function addSlow(program: SkeinCommand): void {
     )
     .examples(
       "skein slow leader --disk 500ms",
+      "skein slow worker-1 --disk hang",
       "skein slow worker-1 worker-2 --link 200ms",
       "skein slow worker-1 --link 0",
     )

@@ -1,8 +1,10 @@
 /** What `statfs` does not tell about the file system of a directory. */
+
 import { spawnSync } from "node:child_process";
 import { realpathSync, type StatsFs, statfsSync, statSync } from "node:fs";
 import { findStoragePool } from "../../mount-table.ts";
 import { readProcOrEmpty } from "../process/proc-file.ts";
+import { isHangInjected } from "./slow-disk.ts";
 
 /** Values of `f_type` in statfs(2). virtiofs has that of FUSE. */
 const TYPES = { ext4: 0xef53, tmpfs: 0x1021994, fuse: 0x65735546 } as const;
@@ -36,4 +38,13 @@ export function identifyDisk(directory: string): string {
 export function freesSpaceLate(directory: string): boolean {
   const { type } = statfsSync(directory);
   return type !== TYPES.ext4 && type !== TYPES.tmpfs;
+}
+
+/** The writes that the directory's block device has completed. Btrfs, ZFS and NFS have none. */
+export function countDeviceWrites(directory: string): number | undefined {
+  if (isHangInjected()) return undefined;
+  const { dev = 0 } = statSync(directory, { throwIfNoEntry: false }) ?? {};
+  const device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
+  const fields = readProcOrEmpty(`/sys/dev/block/${device}/stat`, "utf8").trim().split(/ +/);
+  return Number(fields[4]) || undefined;
 }

@@ -2,10 +2,11 @@
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { blockForFsyncDelay } from "./slow-disk.ts";
+import { blockForFsyncDelay, requireWorkingDisk } from "./slow-disk.ts";
 
 /** `temporary` is the temporary file. No other writer may use that path. */
 export function replaceFile(path: string, content: string, temporary = `${path}.new`): void {
+  requireWorkingDisk();
   const file = openSync(temporary, "w", 0o600);
   try {
     // Unlike `writeSync`, this throws if a full disk takes only a part.

@@ -34,8 +34,8 @@ describe("the audit trail", () => {
       call.end(body);
     });
   }
-  const body = () =>
-    readAuditLog(stateDir, 100).map(({ who, action, name, status }) =>
+  const body = async () =>
+    (await readAuditLog(stateDir, 100)).map(({ who, action, name, status }) =>
       [who, action, name, status].join(" | "),
     );
   const uid = process.getuid?.() ?? 0;
@@ -47,7 +47,7 @@ describe("the audit trail", () => {
     await send("POST", "/nodes/bad/update?version=1");
     await send("POST", "/skein/v1/plan");
     await send("GET", "/swarm/unlockkey");
-    expect(body()).to.deep.equal([
+    expect(await body()).to.deep.equal([
       `socket of uid ${uid} | secret-create |  | 201`,
       `socket of uid ${uid} | service-remove | web | 201`,
       `socket of uid ${uid} | node-update | bad | 400`,
@@ -61,7 +61,7 @@ describe("the audit trail", () => {
     await send("DELETE", "/services/api");
     server.once("connection", (socket) => setApiCaller(socket, { kind: "manager" }));
     await send("DELETE", "/services/forwarded");
-    expect(body().at(-1)).to.equal("client ann | service-remove | api | 201");
+    expect((await body()).at(-1)).to.equal("client ann | service-remove | api | 201");
   });
 
   it("rotates a full file and keeps one old file", async () => {
@@ -69,9 +69,11 @@ describe("the audit trail", () => {
     const next = new AuditTrail({ stateDir, log: silentLog });
     server.removeAllListeners("request").on("request", next.around(respond));
     await send("DELETE", "/services/last");
+    await body();
     await send("DELETE", "/services/first");
+    await body();
     expect(statSync(join(stateDir, "audit.log")).size).to.be.below(1000);
-    expect(body().slice(-2)).to.deep.equal([
+    expect((await body()).slice(-2)).to.deep.equal([
       `socket of uid ${uid} | service-remove | last | 201`,
       `socket of uid ${uid} | service-remove | first | 201`,
     ]);

@@ -3,10 +3,10 @@
  * that currently serves the API writes the file. A line holds the caller, the action, the object
  * and the response status, but never a request or response body.
  *
- * Lines are written in the same tick in which their responses finish, so a killed process loses
- * none.
+ * Lines are written in the background, so a disk that hangs does not stop the API.
  */
-import { appendFileSync, closeSync, fstatSync, openSync, readFileSync, renameSync } from "node:fs";
+
+import { promises as fs, readFileSync } from "node:fs";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { matchRoute, type RouteMatch } from "../../api/match-route.ts";
@@ -16,10 +16,11 @@ import type { Log } from "../../io/log.ts";
 import { escapeJsonText, tryParseJson } from "../../json.ts";
 import { AUDIT_BYTES_MAX } from "../../limits.ts";
 import { decodeWith } from "../../schema.ts";
+import { flushBackgroundWrites, writeInBackground } from "../fs/background-writes.ts";
 import { formatApiCaller, getApiCaller } from "./caller.ts";
 
-/** The audit file is reopened after this long, in case it was moved away. */
-const AUDIT_OPEN_MS = 1000;
+/** Lines that may wait for the disk. Further ones go to the log. */
+const WAITING_LINES_MAX = 10_000;
 
 export interface AuditTrailOptions {
   /** The node's state directory. */
@@ -41,17 +42,9 @@ export interface AuditedRequest {
   name: string;
 }
 
-interface OpenFile {
-  readonly file: number;
-  bytes: number;
-  readonly timer: NodeJS.Timeout;
-}
-
 export class AuditTrail {
   readonly #options: AuditTrailOptions;
   readonly #path: string;
-  #open: OpenFile | undefined;
-  /** Lines collected in the current tick. */
   #lines: AuditLine[] = [];
 
   constructor(options: AuditTrailOptions) {
@@ -106,55 +99,36 @@ export class AuditTrail {
       name: name.slice(0, NAME_CHARACTERS_MAX),
       status,
     };
+    if (this.#lines.length >= WAITING_LINES_MAX) return this.#logLost(line, "the disk is slow");
     this.#lines.push(line);
-    // One write covers all responses that finish in this tick.
-    if (this.#lines.length === 1) process.nextTick(() => this.#write());
+    writeInBackground(this.#path, this.#options.log, () => this.#write(this.#lines.splice(0)));
   }
 
-  #write(): void {
-    const lines = this.#lines;
-    this.#lines = [];
+  async #write(lines: readonly AuditLine[]): Promise<void> {
+    const path = this.#path;
     try {
       const text = lines.map((line) => `${escapeJsonText(JSON.stringify(line))}\n`).join("");
-      const open = this.#openFile();
-      appendFileSync(open.file, text);
-      open.bytes += text.length;
-      if (open.bytes > AUDIT_BYTES_MAX) this.#rotate();
+      await fs.appendFile(path, text, { mode: 0o600 });
+      if ((await fs.stat(path)).size > AUDIT_BYTES_MAX) await fs.rename(path, `${path}.1`);
     } catch (error) {
       // A full disk must not block the requests that could free space.
-      const { log } = this.#options;
-      for (const line of lines) {
-        log.write("error", "audit line not written", { ...line, error: String(error) });
-      }
+      for (const line of lines) this.#logLost(line, String(error));
     }
   }
 
-  /** The file is reopened periodically, as it may have been moved or written by another process. */
-  #openFile(): OpenFile {
-    if (this.#open !== undefined) return this.#open;
-    const file = openSync(this.#path, "a", 0o600);
-    const timer = setTimeout(() => this.#close(), AUDIT_OPEN_MS).unref();
-    this.#open = { file, bytes: fstatSync(file).size, timer };
-    return this.#open;
-  }
-
-  #close(): void {
-    if (this.#open === undefined) return;
-    clearTimeout(this.#open.timer);
-    closeSync(this.#open.file);
-    this.#open = undefined;
-  }
-
-  #rotate(): void {
-    this.#close();
-    renameSync(this.#path, `${this.#path}.1`);
+  #logLost(line: AuditLine, error: string): void {
+    this.#options.log.write("error", "audit line not written", { ...line, error });
   }
 }
 
 const NAME_CHARACTERS_MAX = 200;
 
 /** The newest lines, oldest first. */
-export function readAuditLog(stateDir: string, linesMax: number): readonly AuditLine[] {
+export async function readAuditLog(
+  stateDir: string,
+  linesMax: number,
+): Promise<readonly AuditLine[]> {
+  await flushBackgroundWrites();
   const path = join(stateDir, FILE);
   const lines = [...readLines(`${path}.1`), ...readLines(path)];
   return lines.slice(-linesMax).flatMap((text) => {

@@ -7,6 +7,7 @@
  * replaced as a pair: the new key is written to `node.key.next` before the certificate changes. So
  * one of the two keys always matches, and `readNodeIdentity` finds it.
  */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
@@ -18,6 +19,7 @@ import { fail, ok, type Result } from "../../result.ts";
 import { type WallTime, wallTime } from "../../time.ts";
 import { decryptKeyFile, writeKeyFile } from "../crypto/autolock.ts";
 import { replaceFile, syncDirectory } from "../fs/replace-file.ts";
+import { requireWorkingDisk } from "../fs/slow-disk.ts";
 
 export interface NodeIdentity extends PeerIdentity {
   /** One or more PEM blocks: the roots this node trusts. */
@@ -160,6 +162,7 @@ export function readNodeIdentity(directory: string): Result<NodeIdentity, Identi
 
 /** Throws file system errors, because the caller cannot continue without an identity. */
 export function writeNodeIdentity(directory: string, identity: IdentityPems): void {
+  requireWorkingDisk();
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   chmodSync(directory, 0o700);
   replaceFile(join(directory, FILES.ca), identity.caPem);

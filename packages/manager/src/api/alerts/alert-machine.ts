@@ -145,6 +145,8 @@ export class AlertMachine {
 
   /** N2 */
   #shouldFire({ isFiring, presentMs, alert }: Entry): boolean {
+    // The node has already waited for its disk.
+    if (alert.kind === "disk-failed") return !isFiring;
     const factor = STARTING_KINDS.has(alert.kind) ? STARTING_DELAY_FACTOR : 1;
     return !isFiring && presentMs >= factor * this.#delayMs;
   }

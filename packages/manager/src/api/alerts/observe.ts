@@ -14,6 +14,7 @@ import type { Observation, ObservedProblem } from "./protocol.ts";
 /** These replace an object's other problems in the status, though those are not over. */
 const HIDING_KINDS: ReadonlySet<string | undefined> = new Set([
   "node-down",
+  "disk-failed",
   "disk-full",
   "crash-loop",
   "task-failed",

@@ -92,6 +92,7 @@ export function replicationStatus(config: NodeConfig, manager: Manager): Replica
     members,
     logs: manager.listLogs(),
     rivals: manager.rivals,
+    writeFaults: manager.getWriteFaults(),
     quorum: { voters: voters.length, contact },
     commit: raft.commit,
     applied,

@@ -14,10 +14,11 @@ import { isLocalNode, type Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
+import { findWriteFault } from "@skein/common/model/write-fault";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
 import { KEEPS_EXITING } from "../../leader/link-faults.ts";
-import type { ManagerLog, RaftMemberInfo } from "../../replication/status.ts";
+import type { ManagerLog, RaftMemberInfo, ReplicationStatus } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { findOutages, type Outage } from "../../store/outage.ts";
 import { listNodesBlockingRotation } from "../../store/root-rotation.ts";
@@ -48,6 +49,7 @@ export interface RaftSummary {
   readonly members?: readonly RaftMemberInfo[];
   readonly logs?: readonly ManagerLog[];
   readonly rivals?: readonly string[];
+  readonly writeFaults?: ReplicationStatus["writeFaults"];
   readonly quorum: { readonly voters: number; readonly contact: number };
   readonly commit: number;
   readonly applied: number;
@@ -72,7 +74,9 @@ export function findClusterProblems(input: ClusterProblemInput): readonly Cluste
   const { view, now = view.time, wall } = input;
   const nodes = view.nodes.list();
   if (lacksMajority(input.raft)) {
-    const full = nodes.filter((node) => findMember(node, input.raft)?.diskFull);
+    const full = nodes.filter(
+      (node) => findMember(node, input.raft)?.diskFull || findDiskFault(node, input.raft),
+    );
     return [
       ...quorumProblems(nodes, input),
       ...full.flatMap((node) => diskProblems(node, input.raft)),
@@ -188,11 +192,13 @@ function quorumProblems(
 
 function suggestRecovery(managers: readonly Node[], { view, raft }: ClusterProblemInput): Advice {
   const full = managers.filter((node) => findMember(node, raft)?.diskFull);
-  const silent = managers.filter((node) => !full.includes(node));
+  const failed = managers.filter((node) => findDiskFault(node, raft));
+  const silent = managers.filter((node) => !full.includes(node) && !failed.includes(node));
   const addresses = silent.flatMap((node) => findMember(node, raft)?.address ?? []).join(", ");
   const start = suggestStart(view, silent, addresses);
   const remedy = [
     ...(silent.length === 0 ? [] : [start.remedy]),
+    ...(failed.length === 0 ? [] : [`repair the disk of ${failed.map(nodeName).join(", ")}`]),
     ...(full.length === 0 ? [] : [`free some space on ${full.map(nodeName).join(", ")}`]),
   ].join("; ");
   return { ...start, remedy };
@@ -270,7 +276,15 @@ function copyLabelsCommand(from: Node, to: Node): readonly string[] {
   return flags.length === 0 ? [] : [`skein node update ${flags.join(" ")} ${to.id}`];
 }
 
+function findDiskFault({ id, status, description }: Node, { writeFaults }: RaftSummary) {
+  if (status.state !== "ready") return undefined;
+  return writeFaults?.get(id) ?? findWriteFault(description);
+}
+
 function diskProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] {
+  const fault = findDiskFault(node, raft);
+  if (fault !== undefined)
+    return [{ ...aboutNode("disk-failed", node), problem: fault.problem, remedy: fault.remedy }];
   const effects = [
     ...(node.description.diskFull ? ["its tasks keep running, but it accepts no new ones"] : []),
     ...(findMember(node, raft)?.diskFull ? ["its manager cannot write the log"] : []),

@@ -9,7 +9,7 @@
 
 import type { NodeId, SessionId } from "@skein/common/ids";
 import { formatLinkRejection } from "@skein/common/model/message-codes";
-import type { Node } from "@skein/common/model/node";
+import type { Node, NodeDescription } from "@skein/common/model/node";
 import { type Instant, instant, later } from "@skein/common/time";
 import { DISPATCH_VERSION, type TaskReport } from "@skein/common/wire/dispatch-messages";
 import type { AssignmentStream } from "./assignments.ts";
@@ -30,6 +30,8 @@ export interface WorkerConnection {
   patientUntil: Instant | undefined;
   /** The worker announced that it stops for good. The node is down, but its reports still count. */
   isLeaving: boolean;
+  /** The latest description in this session. After a failed write, a heartbeat repeats that. */
+  described: { readonly description: NodeDescription; hasFailed: boolean } | undefined;
   phase:
     | { readonly kind: "opened" }
     | {
@@ -61,6 +63,7 @@ export function createConnection(
     isForgiven: false,
     patientUntil: undefined,
     isLeaving: false,
+    described: undefined,
     phase,
   };
 }

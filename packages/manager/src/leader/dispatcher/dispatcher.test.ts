@@ -61,15 +61,19 @@ describe("a session", () => {
     expect(stage.fail()).to.deep.equal(["#1 close: failed to store the session"]);
   });
 
-  it("stores a changed description, and is closed if that fails", () => {
+  it("stores a changed description, and tries again at a heartbeat if that fails", () => {
     const stage = staged();
     const { description } = hello("w1");
     const message = { kind: "description", description: { ...description, limits: ["cpu"] } };
     stage.send(1, message as MessageFromWorker);
     expect(stage.cluster.node("w1").description.limits).to.deep.equal(["cpu"]);
     stage.commitsAtOnce = false;
-    stage.send(1, message as MessageFromWorker);
-    expect(stage.fail()[0]).to.equal("#1 close: failed to store the node description");
+    const next = { ...message, description: { ...description, limits: ["pids"] } };
+    stage.send(1, next as MessageFromWorker);
+    expect(stage.fail()).to.deep.equal([]);
+    stage.commitsAtOnce = true;
+    stage.send(1, { kind: "heartbeat" });
+    expect(stage.cluster.node("w1").description.limits).to.deep.equal(["pids"]);
   });
 
   it("responds to heartbeats, and lasts as long as they come", () => {

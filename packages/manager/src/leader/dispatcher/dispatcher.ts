@@ -246,6 +246,8 @@ export class DispatcherMachine implements Dispatcher {
   ) {
     switch (message.kind) {
       case "heartbeat":
+        if (connection.described?.hasFailed)
+          this.described(ctx, connection, connection.described.description);
         return this.onHeartbeat(ctx, connection.id, message.quiet === true);
       case "taken":
         return this.delivery.acknowledged(ctx, connection, message.version);
@@ -269,6 +271,7 @@ export class DispatcherMachine implements Dispatcher {
 
   private described(ctx: DispatcherContext, live: LiveConnection, description: NodeDescription) {
     const { id, nodeId, phase } = live;
+    live.described = { description, hasFailed: false };
     const command = { kind: "describe-node", nodeId, session: phase.session, description } as const;
     this.ledger.propose(ctx, command, { kind: "describe", connection: id });
   }
@@ -362,7 +365,8 @@ export class DispatcherMachine implements Dispatcher {
     if (purpose.kind === "join") return this.joined(ctx, connection, ok);
     if (!isInSession(connection)) return;
     if (purpose.kind === "describe") {
-      if (!ok) this.drop(ctx, connection, "failed to store the node description");
+      // The session stays: the disk that has failed may be this manager's, and leases depend on it.
+      if (!ok && connection.described) connection.described.hasFailed = true;
       return;
     }
     const { batch } = purpose;

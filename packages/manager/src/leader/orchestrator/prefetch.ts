@@ -12,6 +12,7 @@ import { coversContent, listTaskContent } from "@skein/common/image/task-content
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
+import { findWriteFault } from "@skein/common/model/write-fault";
 import { nodeName } from "../../store/node-name.ts";
 import { cacheByService } from "../../store/service-cache.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -49,7 +50,9 @@ export const listPrefetchingNodes = cacheByService((view, service): readonly Nod
   if (!isNeeded) return [];
 
   const done = new Set(service.prefetched?.map(({ nodeId }) => nodeId));
-  return listEligibleNodes(view, service).filter(({ id }) => !done.has(id));
+  return listEligibleNodes(view, service).filter(
+    ({ id, description }) => !done.has(id) && !findWriteFault(description),
+  );
 });
 
 /** True if the new version may be unable to start in the place of an old task. */
@@ -72,7 +75,7 @@ export function findContentObstacles(
   return new Map(
     listEligibleNodes(view, service).map((node) => {
       const full = node.description.diskFull && "the disk is full; free some space there";
-      const error = errors.get(node.id) ?? full;
+      const error = findWriteFault(node.description)?.problem ?? errors.get(node.id) ?? full;
       return [node.id, error && `on ${nodeName(node)}, ${error}`];
     }),
   );

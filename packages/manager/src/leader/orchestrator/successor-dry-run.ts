@@ -3,12 +3,14 @@
  * old task releases, and counts against its node for the later ones. What other tasks are about to
  * release counts as free, so that a port can pass from one service to another.
  */
+
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { explainWriteFault } from "../scheduler/disk-room.ts";
 import { getNodeLoadCache } from "../scheduler/node-cache.ts";
 import { hostPortKeys } from "../scheduler/node-info.ts";
 import {
@@ -65,7 +67,8 @@ export class SuccessorDryRun {
     this.#pipeline ??= buildPipeline(tracker.view, first);
 
     // Nearly every successor fits where its old task was, and that check visits no other node.
-    const own = old.nodeId && tracker.findCandidate(first, old.nodeId);
+    const home = old.nodeId && !explainWriteFault(tracker.view, old.nodeId) && old.nodeId;
+    const own = home && tracker.findCandidate(first, home);
     const hasVolumes = mounts === undefined || isDeepEqual(mounts, old.spec.process.mounts);
     if (own && hasVolumes && passesFilters(this.#pipeline, own)) {
       tracker.place(first, own);
@@ -76,8 +79,8 @@ export class SuccessorDryRun {
 
     const group = { first, tasks: [first], spec: first.spec };
     const volumes = new VolumePlacer(tracker);
-    const placed = volumes.place(group, (free) => scheduleTaskGroup(tracker, free).placements);
-    if (placed.length > 0) return undefined;
+    const [placed] = volumes.place(group, (free) => scheduleTaskGroup(tracker, free).placements);
+    if (placed !== undefined) return explainWriteFault(tracker.view, placed.nodeId);
 
     const [tied] = volumes.explainWaiting();
     const reason =

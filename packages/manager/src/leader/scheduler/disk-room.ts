@@ -5,11 +5,14 @@
  * is ruled out once it has refused. A database then still restarts beside its volume.
  */
 
+import type { NodeId } from "@skein/common/ids";
 import { coversContent, listTaskContent } from "@skein/common/image/task-content";
 import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import { isGoodRevision, STACK_LABEL } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
+import { findWriteFault } from "@skein/common/model/write-fault";
+import { nodeName } from "../../store/node-name.ts";
 import { cacheByService } from "../../store/service-cache.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isRollback, isUpdateRunning } from "../orchestrator/update-config.ts";
@@ -55,8 +58,16 @@ export function needsReserve(view: ClusterView, task: Task, { id, description }:
   return !isPrefetched && !listProvenNodes(view, service).has(id);
 }
 
+/** The node could not write, so the program has not run. A refusal at the start is `failed`. */
 export function isRefusedForRoom({ status }: Task): boolean {
-  return status.state === "rejected" && status.errorCode === "disk-full";
+  return status.errorCode === "disk-full";
+}
+
+/** "on s2, its disk hangs, …", if the node cannot write. */
+export function explainWriteFault(view: ClusterView, nodeId: NodeId): string | undefined {
+  const node = view.nodes.get(nodeId);
+  const fault = node && findWriteFault(node.description);
+  return fault && `on ${nodeName(node)}, ${fault.problem}`;
 }
 
 /** A node's first refusal fails nothing. A second one shows that there is no better node. */

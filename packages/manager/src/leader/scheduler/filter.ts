@@ -35,9 +35,9 @@ export interface NodeCandidate {
   packs: boolean;
   /**
    * Nodes with a penalty are tried last. 1: it would need its disk's reserve. 2: it has rejected
-   * this version, or the version failed there often.
+   * this version, or the version failed there often. 3: it cannot write.
    */
-  penalty: 0 | 1 | 2;
+  penalty: 0 | 1 | 2 | 3;
   /** Breaks ties between nodes. It differs per service, so one-task services do not pile up. */
   rank: number;
 }

@@ -2,10 +2,12 @@
  * Tracks which tasks are on which node during one scheduler run. Each placement counts for all
  * later placements in the run, across services.
  */
+
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import { isNodeFailure } from "@skein/common/model/restart-backoff";
 import { slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
+import { findWriteFault } from "@skein/common/model/write-fault";
 import type { ControllerContext } from "../../store/decision.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isRefusedForRoom, needsReserve } from "./disk-room.ts";
@@ -61,7 +63,8 @@ export class PlacementTracker {
       candidate.serviceTasks = wanted.size === 0 ? 0 : (wanted.get(id) ?? 0);
       candidate.leaving = leaving.size === 0 ? 0 : (leaving.get(id) ?? 0);
       candidate.packs = packs;
-      if (failing.size > 0 && failing.has(id)) candidate.penalty = 2;
+      if (findWriteFault(node.description)) candidate.penalty = 3;
+      else if (failing.size > 0 && failing.has(id)) candidate.penalty = 2;
       else candidate.penalty = needsReserve(this.view, task, node) ? 1 : 0;
       candidate.rank = rank;
       rank = rank + 1 === nodeCount ? 0 : rank + 1;
@@ -86,6 +89,7 @@ export class PlacementTracker {
     return this.#nodes.emptiest(start, (candidate) => {
       const { id, node } = candidate.info;
       if (wanted.has(id) || failing.has(id) || needsReserve(this.view, task, node)) return false;
+      if (findWriteFault(node.description)) return false;
       candidate.serviceTasks = 0;
       candidate.leaving = 0;
       return admissible(candidate);

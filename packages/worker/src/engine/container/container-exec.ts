@@ -78,16 +78,17 @@ export function buildCrunExecCommand(
   };
 }
 
-/** Returns the file's path. On a full disk, checks must still run and an operator must get in. */
+/** Returns the file's path. It is in memory if possible: checks must run whatever the disk does. */
 function writeProcessFile(text: string, directory: string, secretRoot?: string): string {
-  const path = join(directory, `exec-${randomUUID()}.json`);
+  const path = join(secretRoot ?? directory, `exec-${randomUUID()}.json`);
   try {
+    if (secretRoot && !maybeCreateSecretRoot(secretRoot)) return writeProcessFile(text, directory);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   } catch (error) {
     if (existsSync(path)) rmSync(path);
-    if (secretRoot === undefined || !maybeCreateSecretRoot(secretRoot)) throw error;
-    return writeProcessFile(text, secretRoot);
+    if (secretRoot === undefined) throw error;
+    return writeProcessFile(text, directory);
   }
 }
 

@@ -23,11 +23,13 @@ export class GuardProcessWatchdog implements TaskWatchdog {
   readonly #root: string;
   readonly #program: URL;
   readonly #log: Log;
+  readonly #memory: string | undefined;
   readonly #bootId = readBootId();
   readonly now = readUptimeMs;
 
-  /** `root` holds the tasks' directories. */
-  constructor(root: string, program: URL, log: Log) {
+  /** `root` holds the tasks' directories, and `memory` their leases. */
+  constructor(root: string, program: URL, log: Log, memory?: string) {
+    this.#memory = memory;
     this.#root = root;
     this.#program = program;
     this.#log = log;
@@ -40,7 +42,8 @@ export class GuardProcessWatchdog implements TaskWatchdog {
   set(taskId: TaskId, deadline: number): void {
     const directory = join(this.#root, taskId);
     try {
-      if (readLeaseDeadline(directory) !== deadline) writeLeaseDeadline(directory, deadline);
+      if (readLeaseDeadline(directory) !== deadline)
+        writeLeaseDeadline(directory, deadline, this.#memory);
       const guard = readProcessIdentity(directory, "guard.json");
       if (guard === undefined) this.#holdBack(directory);
       if (guard === undefined || !isProcessAlive(guard, this.#bootId))

@@ -1,7 +1,21 @@
-/** The file `lease` in a singleton's directory passes the deadline from the agent to the guard. */
-import { closeSync, constants, openSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+/**
+ * The file `lease` in a singleton's directory passes the deadline from the agent to the guard. Where
+ * possible it is a link to a file in memory, so that a renewal needs no disk.
+ */
+import {
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { maybeCreateSecretRoot } from "@skein/common/system/fs/secret-directories";
 import * as v from "valibot";
+import { LEASE_FILE_PREFIX } from "../mounts/secrets.ts";
 import type { ProcessIdentity } from "../process/stat.ts";
 import { processRecordSchema } from "../task-files.ts";
 
@@ -11,8 +25,16 @@ export function readUptimeMs(): number {
 }
 
 /** Writes in place, which needs no free space. The value is repeated to expose a torn read. */
-export function writeLeaseDeadline(directory: string, deadline: number): void {
-  const file = openSync(join(directory, "lease"), constants.O_WRONLY | constants.O_CREAT, 0o600);
+export function writeLeaseDeadline(directory: string, deadline: number, memory?: string): void {
+  let path = join(directory, "lease");
+  if (memory && !lstatSync(path, { throwIfNoEntry: false }) && maybeCreateSecretRoot(memory))
+    symlinkSync(join(memory, LEASE_FILE_PREFIX + basename(directory)), path);
+  // To open the link itself with O_CREAT would wait for a frozen file system.
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
+    path = readlinkSync(path);
+    if (!maybeCreateSecretRoot(dirname(path))) throw new Error(`${path} belongs to another user`);
+  }
+  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
   try {
     writeFileSync(file, `${String(deadline).padStart(16, "0")}\n`.repeat(2));
   } finally {

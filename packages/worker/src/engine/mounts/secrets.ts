@@ -45,6 +45,8 @@ export interface WrittenSecrets {
 
 /** Starts the names of the files of node/kept-files.ts. The dot keeps them apart from task ids. */
 export const KEPT_FILE_PREFIX = "kept.";
+/** With a task's id, the name of its lease (guard/lease-file.ts). */
+export const LEASE_FILE_PREFIX = "lease.";
 
 const KINDS = { secret: "secrets", config: "configs" } as const;
 
@@ -119,13 +121,16 @@ export class SecretFiles {
 
   remove(task: TaskId): void {
     this.#values.delete(task);
-    if (this.#root !== undefined) rmSync(join(this.#root, task), { recursive: true, force: true });
+    if (this.#root === undefined) return;
+    for (const name of [task, LEASE_FILE_PREFIX + task])
+      rmSync(join(this.#root, name), { recursive: true, force: true });
   }
 
   /** Removes the files of tasks that ended while no agent was running. */
   sweep(running: ReadonlySet<string>): void {
     for (const name of this.#names()) {
-      if (!running.has(name) && !name.startsWith(KEPT_FILE_PREFIX)) this.remove(name as TaskId);
+      const task = name.replace(LEASE_FILE_PREFIX, "") as TaskId;
+      if (!running.has(task) && !name.startsWith(KEPT_FILE_PREFIX)) this.remove(task);
     }
   }
 

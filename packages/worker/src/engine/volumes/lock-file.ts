@@ -1,4 +1,5 @@
 /** Keeps a node's volume locks across a reboot, in `volumes/.locks`. Without locks it is absent. */
+
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -6,6 +7,7 @@ import type { FoundVolume } from "@skein/common/model/volume";
 import type { VolumeDirectory } from "@skein/common/model/volume-job";
 import { decodeJson } from "@skein/common/schema";
 import { replaceFile, syncDirectory } from "@skein/common/system/fs/replace-file";
+import { requireWorkingDisk } from "@skein/common/system/fs/slow-disk";
 import * as v from "valibot";
 import { findVolumeLock } from "./locks.ts";
 
@@ -34,6 +36,7 @@ export class VolumeLockFile {
   /** Durable on return. If it throws, the old locks stay. */
   replace(locks: readonly VolumeDirectory[]): void {
     if (isDeepStrictEqual(locks, this.#locks)) return;
+    requireWorkingDisk();
     const root = dirname(this.#path);
     mkdirSync(root, { recursive: true, mode: 0o700 });
     if (locks.length > 0)

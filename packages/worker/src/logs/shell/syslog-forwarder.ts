@@ -3,17 +3,19 @@
  * like any log reader and saves its position beside them, so a restarted agent resumes there. The
  * last lines may then be sent twice, but none is lost.
  */
+
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { connect, isIPv6, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { containerId } from "@skein/common/api/container";
 import type { TaskId } from "@skein/common/ids";
-import type { Log } from "@skein/common/io/log";
+import { type Log, silentLog } from "@skein/common/io/log";
 import { expandLogTag } from "@skein/common/model/log-attributes";
 import { parseSyslogOptions, type SyslogOptions } from "@skein/common/model/syslog-options";
 import { taskName } from "@skein/common/model/task";
+import { readSavedFile, saveFile } from "@skein/common/system/fs/background-writes";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
 import type { LogReader } from "../log-session.ts";
@@ -147,18 +149,15 @@ export class SyslogForwarder {
 
   #readPosition(taskId: TaskId, name = POSITION_FILE): string {
     try {
-      return readFileSync(join(this.#options.directory, taskId, name), "utf8");
+      return readSavedFile(join(this.#options.directory, taskId, name)).toString();
     } catch {
       return "";
     }
   }
 
   #savePosition(taskId: TaskId, text: string, name = POSITION_FILE): void {
-    try {
-      writeFileSync(join(this.#options.directory, taskId, name), text);
-    } catch {
-      // The task's directory may be gone. Otherwise the worst result is lines sent twice.
-    }
+    // If it is lost, the worst result is lines sent twice.
+    saveFile(join(this.#options.directory, taskId, name), text, silentLog, false);
   }
 
   #closeUnused(): void {

@@ -1,7 +1,7 @@
 /** Keeps a node's addresses for services in a file, because tasks outlive their worker. */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
-import { errorMessage } from "@skein/common/error-message";
+import { readFileSync } from "node:fs";
 import type { Log } from "@skein/common/io/log";
+import { saveFile } from "@skein/common/system/fs/background-writes";
 import { type AddressBlock, assignSlots, mapSlots, NODE_VIPS_MAX } from "./node-addresses.ts";
 
 export class NodeAddressFile {
@@ -21,20 +21,10 @@ export class NodeAddressFile {
   assign(wanted: ReadonlySet<string>): ReadonlyMap<string, string> {
     const previous = this.#slots;
     this.#slots = assignSlots(previous, wanted);
-    if (this.#slots.some((vip, at) => vip !== previous[at])) this.#save();
+    if (this.#slots.some((vip, at) => vip !== previous[at]))
+      saveFile(this.#path, this.#slots.join("\n"), this.#log);
 
     return new Map([...mapSlots(this.#block, this.#slots)].filter(([vip]) => wanted.has(vip)));
-  }
-
-  /** Not synced: a sync would stall traffic, and no task survives a power cut. */
-  #save(): void {
-    try {
-      writeFileSync(`${this.#path}.new`, this.#slots.join("\n"));
-      renameSync(`${this.#path}.new`, this.#path);
-    } catch (error) {
-      const fields = { error: errorMessage(error) };
-      this.#log.write("warn", "cannot save the addresses of services", fields);
-    }
   }
 }
 

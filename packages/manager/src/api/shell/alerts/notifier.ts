@@ -6,12 +6,11 @@
 
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
 import { tryParseJson } from "@skein/common/json";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { decodeWith } from "@skein/common/schema";
-import { replaceFile } from "@skein/common/system/fs/replace-file";
+import { saveFile } from "@skein/common/system/fs/background-writes";
 import { untilTickMs } from "@skein/common/time";
 import * as v from "valibot";
 import { FORWARD_TIMEOUT_MS } from "../../../limits.ts";
@@ -61,7 +60,6 @@ export class AlertNotifier {
   /** A client repeats a slow request at other managers. They share one test message. */
   readonly #tests = new Map<string, Promise<string | undefined>>();
   #saved: SavedStates;
-  #saveError = "";
   #isRecording = false;
   #isScheduled = false;
 
@@ -199,15 +197,8 @@ export class AlertNotifier {
         .filter(([, { firing }]) => firing.length > 0),
     );
     if (isDeepStrictEqual(states, this.#saved)) return;
-    try {
-      replaceFile(this.#path, JSON.stringify(states));
-      this.#saved = states;
-    } catch (error) {
-      const reason = errorMessage(error);
-      if (reason === this.#saveError) return;
-      this.#saveError = reason;
-      this.#backend.log.write("warn", "alert state not saved", { reason });
-    }
+    saveFile(this.#path, JSON.stringify(states), this.#backend.log);
+    this.#saved = states;
   }
 }
 
