@@ -105,6 +105,7 @@ const ONLY_LONG = [
   "test/docker/docker-api.test.ts", // test/docker/golden.test.ts, and test/contract
   "test/docker/shop.test.ts", // reference/stacks.md in manual.test.ts, and test/production
   "test/failures/everything-restarted.test.ts", // test/cli/full/life.test.ts, and the main job
+  "test/failures/hung-disk.test.ts", // test/sim/failed-disk.test.ts
   "test/failures/large-specs.test.ts", // dispatcher/assignments.test.ts
   "test/failures/leader-cut-off.test.ts", // test/chaos, and test/cli/dashboard.test.ts
   "test/failures/leader-lost.test.ts", // the main job, and test/chaos
@@ -132,6 +133,7 @@ const ONLY_LONG = [
   "test/kernel/local-cluster.test.ts", // test/kernel/planes.test.ts, test/cli/full/life.test.ts
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released
   "test/machines/expired-certificates.test.ts", // the file of that name in test/integration
+  "test/machines/failed-disk.test.ts", // the file of that name in test/sim
   "test/machines/releases.test.ts", // test/released
   "test/machines/node-data.test.ts", // volumes/restore-waits.test.ts, and stack/bind-data.test.ts
   "test/machines/small-rebuild.test.ts", // test/machines/disaster.test.ts

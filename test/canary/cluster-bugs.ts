@@ -252,4 +252,28 @@ export const REMOVAL_BUGS: readonly PlantedBug[] = [
     why: "the old managers stop the survivor before it has removed them",
     hunt: SIMULATOR,
   },
+  {
+    name: "a node says nothing about a disk that takes no writes",
+    edits: [
+      {
+        file: `${AGENT}/worker.ts`,
+        from: "(fault) => this.#writesChanged(fault)",
+        to: "() => undefined",
+      },
+    ],
+    why: "it stays ready, takes tasks and holds an update, and the status is clean",
+    hunt: SIMULATOR,
+  },
+  {
+    name: "an update stops a task whose successor needs a failed disk",
+    edits: [
+      {
+        file: "packages/manager/src/leader/orchestrator/successor-dry-run.ts",
+        from: "return explainWriteFault(tracker.view, placed.nodeId);",
+        to: "return undefined;",
+      },
+    ],
+    why: "a service that still served is down until the disk is repaired",
+    hunt: SIMULATOR,
+  },
 ];

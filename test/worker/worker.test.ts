@@ -309,7 +309,7 @@ describe("a worker", () => {
     world.assign(assignment("t1"));
     expect(world.worker.task(T1)?.status()).to.include({
       state: "rejected",
-      errorCode: "disk-full",
+      errorCode: "disk-failed",
     });
     expect(world.said()).to.include("description");
     expect(world.engine.calls).to.deep.equal([]);

@@ -94,6 +94,14 @@ export function tryWorkerDisk(world: World, failure: DiskFailure, isEarly: boole
       .tasksOfService(serviceId("late"))
       .some(({ status }) => status.state === "running");
   world.until("the node returns", RETURNED_MS, () => !isNamed(world, node) && runsLate());
+  const { id, version, spec } = getService(world, "web");
+  const scaled = { ...spec, mode: { kind: "replicated", replicas: 5 } } as const;
+  world.write({ kind: "update-service", serviceId: id, version, rollback: false, spec: scaled });
+  const hasNewTask = (): boolean =>
+    getView(world)
+      .tasksOfService(id)
+      .some(({ slot, nodeId }) => slot === 5 && nodeId === node.config.nodeId);
+  world.until("the node gets tasks again", 5000, hasNewTask);
 }
 
 export function tryManagerDisk(world: World, drawn: DiskFailure): void {

@@ -41,6 +41,7 @@ type SentCode =
   | "volume-in-use"
   | "volume-exists"
   | "disk-full"
+  | "disk-failed"
   | "cluster-stopping"
   | "unknown-request"
   | "link-rejected";

@@ -30,5 +30,5 @@ export function getRestartDelayMs({ restart }: TaskSpec, failuresBefore: number)
 
 /** The node could not start the task, so the program has not been tried. */
 export function isNodeFailure({ errorCode }: TaskStatus): boolean {
-  return errorCode === "disk-full" || errorCode === "volume-unavailable";
+  return ["disk-full", "disk-failed", "volume-unavailable"].includes(errorCode ?? "");
 }

@@ -1,7 +1,7 @@
 /**
  * Keeps work on tasks away from a disk that takes no writes. Running tasks are left alone.
  *
- * The node gives up each task that it has not started, as on a full disk. If the slot's next task
+ * The node gives up each task that it has not started. If the slot's next task
  * comes here too, no other node can take it. That one waits for the disk, and so fails nothing.
  */
 import type { TaskId } from "@skein/common/ids";
@@ -54,7 +54,7 @@ export class WriteGuard {
   #giveUp(task: AgentTask): void {
     this.#givenUp.add(getSlotKey(task));
     const error = this.#error ?? "";
-    this.#deliver({ kind: "rejected", taskId: task.taskId, error, errorCode: "disk-full" });
+    this.#deliver({ kind: "rejected", taskId: task.taskId, error, errorCode: "disk-failed" });
   }
 }
 

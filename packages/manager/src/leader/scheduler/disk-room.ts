@@ -58,9 +58,8 @@ export function needsReserve(view: ClusterView, task: Task, { id, description }:
   return !isPrefetched && !listProvenNodes(view, service).has(id);
 }
 
-/** The node could not write, so the program has not run. A refusal at the start is `failed`. */
 export function isRefusedForRoom({ status }: Task): boolean {
-  return status.errorCode === "disk-full";
+  return status.state === "rejected" && status.errorCode === "disk-full";
 }
 
 /** "on s2, its disk hangs, …", if the node cannot write. */
@@ -72,6 +71,8 @@ export function explainWriteFault(view: ClusterView, nodeId: NodeId): string | u
 
 /** A node's first refusal fails nothing. A second one shows that there is no better node. */
 export function isFirstRefusal(task: Task, history: readonly Task[]): boolean {
+  // A node gives up only one task of a slot for each failure of its disk.
+  if (task.status.errorCode === "disk-failed") return true;
   const isEarlier = ({ nodeId, taskIndex, generation }: Task): boolean =>
     nodeId === task.nodeId && taskIndex === task.taskIndex && generation < task.generation;
   return isRefusedForRoom(task) && !history.filter(isRefusedForRoom).some(isEarlier);
