@@ -380,6 +380,40 @@ describe("ingress with HTTP/2", function () {
     expect({ ...headers, ...trailers }).to.include({ "grpc-status": "14" });
   });
 
+  for (const kind of ["request", "gRPC call"]) {
+    it(`sends no further ${kind} to a stopping task that has failed one`, async () => {
+      let failures = 0;
+      const fail = (answer: () => void): void => {
+        failures += 1;
+        answer();
+      };
+      const unavailable = { "content-type": "application/grpc", "grpc-status": "14" };
+      const isCall = kind === "gRPC call";
+      await publish(
+        isCall
+          ? [
+              grpcTask((stream) => fail(() => stream.respond(unavailable, { endStream: true }))),
+              grpcTask(echo("new")),
+            ]
+          : [
+              httpTask((_, response) => fail(() => response.writeHead(500).end())),
+              httpTask((_, response) => response.end()),
+            ],
+      );
+      tasks[0]?.send({ stopping: true });
+      const { backends, ...rest } = routeTo(port, tasks);
+      const marked = backends.map((it, at) => (at === 0 ? { ...it, stopping: true as const } : it));
+      const ingress = { ...DEFAULT_INGRESS, certificates: ["site"] };
+      node(0).send({ kind: "routes", routes: [{ ...rest, backends: marked, ingress }] });
+
+      const ask = () => (isCall ? send(GRPC, "x") : send({ ":path": "/" }));
+      while (failures === 0) await ask();
+      for (let more = 0; more < 6; more += 1) await ask();
+      expect(failures).to.equal(1);
+      await node(1).waitFor("server-error", ({ taskId }) => taskId === tasks[0]?.id);
+    });
+  }
+
   it("answers a gRPC call for a task that speaks only HTTP/1.1", async () => {
     await publish([httpTask((_, response) => response.end())]);
     const { headers } = await send(GRPC, "x");

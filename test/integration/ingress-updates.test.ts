@@ -73,6 +73,34 @@ describe("ingress during an update", function () {
       expect(await readEntry()).to.include({ failed: 2, stalled: 0 });
     });
 
+    it(`sends nothing more to a stopping ${where} task after its first 5xx`, async () => {
+      const answer: RequestListener = ({ url = "" }, response) =>
+        response.writeHead(Number(url.slice(1))).end();
+      const old = await start(at, answer);
+      await publish();
+      const isReported = () => node(at).messages.some(({ kind }) => kind === "server-error");
+      for (const status of [500, 200]) expect(await send(`GET /${status}`)).to.include(status);
+
+      old.send({ stopping: true });
+      const stopping = { ...old.backend(), stopping: true } as const;
+      const route = (...backends: RouteBackend[]) =>
+        node(0).send({ kind: "routes", routes: [{ ...routeTo(port, tasks), backends }] });
+      route(stopping);
+      // These leave several idle connections to the task.
+      await Promise.all([200, 200, 404].map((status) => send(`GET /${status}`)));
+      expect(isReported()).to.equal(false);
+      expect(await send("GET /503")).to.include("503");
+
+      seen = [];
+      const waiting = Promise.all(["GET /200", "POST /200"].map(send));
+      await node(at).waitFor("server-error", ({ taskId }) => taskId === old.id);
+      route(stopping);
+      const next = await start(0, (_, response) => response.end("successor"));
+      expect(seen).to.deep.equal([]);
+      route(stopping, next.backend());
+      for (const text of await waiting) expect(text).to.include("successor");
+    });
+
     it(`counts what a ${where} task dropped, although a retry succeeded`, async () => {
       const old = await start(0, (_, response) => response.end());
       const next = await start(at, ({ socket }) => socket.destroy());

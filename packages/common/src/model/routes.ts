@@ -44,6 +44,8 @@ export const backendSchema = v.object({
   framed: v.exactOptional(v.literal(true)),
   /** An expected task that has never been in rotation. Each node adds this from gossip. */
   starting: v.exactOptional(v.literal(true)),
+  /** The task serves after its stop signal. Each node adds this from gossip. */
+  stopping: v.exactOptional(v.literal(true)),
 });
 
 /** A service's attachment to an overlay network, which decides what its names resolve to. */

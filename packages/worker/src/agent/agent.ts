@@ -499,6 +499,7 @@ function applyDataPlaneReport(
   message: Extract<MessageFromDataPlane, { readonly taskId: TaskId }>,
 ): void {
   if (message.kind === "draining") task.updateDrain(message.awaitsRequests);
+  else if (message.kind === "server-error") task.noteServerError();
   else if (message.kind === "in-rotation") {
     const { warning, closedPorts } = message;
     task.updateRotation({

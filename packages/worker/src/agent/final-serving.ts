@@ -4,6 +4,7 @@
  *
  * Invariant T7: after its stop signal, a task takes requests only if the leader allows it and the
  * engine has seen that the signal had no effect. It does so once, and ends FINAL_DRAIN_MS early.
+ * Its first 5xx ends it too, because a handler that ran once looks like no handler to the engine.
  */
 import { type Instant, later } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";

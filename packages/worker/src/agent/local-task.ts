@@ -14,7 +14,7 @@ import { resolveTaskDefaults } from "./task-network.ts";
 export function buildLocalTask(
   assignment: Assignment,
   defaults: TaskDefaults,
-  status: Pick<TaskStatus, "pid" | "unhealthy"> & { readonly draining: boolean },
+  status: Pick<TaskStatus, "pid" | "unhealthy"> & Record<"draining" | "stopping", boolean>,
 ): LocalTask | undefined {
   const { taskId, address, networks } = assignment;
   const { plane } = resolveTaskDefaults(assignment, defaults);
@@ -31,6 +31,7 @@ export function buildLocalTask(
     ...(udpPorts.length === 0 ? {} : { udpPorts }),
     pid: status.pid,
     draining: status.draining,
+    ...(status.stopping && { stopping: true }),
     ...(status.unhealthy && { unhealthy: true }),
     ...(networks === undefined ? {} : { networks }),
     ...(dnsServers.length === 0 ? {} : { dnsServers }),

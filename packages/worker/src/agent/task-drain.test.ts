@@ -22,6 +22,8 @@ class ServingTask {
   readonly notes: string[] = [];
   /** What the data plane has heard, and when. */
   readonly posts: string[] = [];
+  /** Whether each post marked the task as stopping. */
+  readonly stopping: boolean[] = [];
   now = 0;
   stoppedAt: number | undefined;
 
@@ -44,6 +46,8 @@ class ServingTask {
         if (effect.kind === "stop") this.stoppedAt = this.now;
         if (effect.kind === "data-plane" && effect.message.kind === "task")
           this.posts.push(`${this.now} ${effect.message.task.draining ? "drains" : "serves"}`);
+        if (effect.kind === "data-plane" && effect.message.kind === "task")
+          this.stopping.push(effect.message.task.stopping === true);
         if (effect.kind === "note") this.notes.push(effect.level);
       },
     };
@@ -149,6 +153,15 @@ describe("a task after its stop signal (T7)", () => {
     const handled = new ServingTask().at(0, (task) => task.assign(LAST));
     for (const serving of [handled, ignoreSignal(STOP), ignoreSignal(LAST, 8501)])
       expect(serving.at(60_000).posts).to.deep.equal(DRAINED);
+  });
+
+  it("is marked as stopping while it serves, and drains for good at its first 5xx", () => {
+    const serving = ignoreSignal(LAST).at(2000, (task) => task.noteServerError());
+    expect(serving.task.status().warningCode).to.equal(undefined);
+
+    const { posts, stopping } = serving.at(3000, (task) => task.assign(LAST)).at(60_000);
+    expect(posts).to.deep.equal([...DRAINED, "1000 serves", "2000 drains"]);
+    expect(stopping).to.deep.equal([false, false, true, false]);
   });
 
   it("drains for good when the permission ends, or the node leaves", () => {

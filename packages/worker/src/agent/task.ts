@@ -97,6 +97,7 @@ export class AgentTask {
   private stopAsked = false;
   /** From the leader's latest order. Like the drain timeout, it is not in the record. */
   private mayServeUntilKill = false;
+  private hasAnsweredError = false;
   /** Set at the stop signal of a task that was in rotation. */
   private finalServing: FinalServing | undefined;
   /** This node is shutting down, so the task stops whatever the leader wants. */
@@ -309,6 +310,10 @@ export class AgentTask {
     this.awaitsRequests = awaitsRequests;
   }
 
+  noteServerError(): void {
+    this.hasAnsweredError = true;
+  }
+
   /** Does whatever the current state requires. Idempotent. */
   advance(ctx: TaskContext): void {
     if (this.isTerminal()) return this.withdraw(ctx);
@@ -474,7 +479,7 @@ export class AgentTask {
   private serveUntilKill(ctx: TaskContext): void {
     if (this.finalServing === undefined) return;
     const isWanted = this.mayServeUntilKill && !this.leaving && !this.discarded;
-    const isAllowed = isWanted && this.health?.state !== "unhealthy";
+    const isAllowed = isWanted && this.health?.state !== "unhealthy" && !this.hasAnsweredError;
     const wasServing = this.isServingUntilKill();
     this.finalServing = advanceFinalServing(ctx.now, this.finalServing, isAllowed);
     if (wasServing === this.isServingUntilKill()) return;
@@ -532,7 +537,8 @@ export class AgentTask {
 
   private postTask(ctx: TaskContext, draining: boolean): void {
     const { assigned, latest } = this;
-    const task = assigned && buildLocalTask(assigned, ctx.defaults, { ...latest, draining });
+    const status = { ...latest, draining, stopping: this.isServingUntilKill() };
+    const task = assigned && buildLocalTask(assigned, ctx.defaults, status);
     if (task !== undefined) ctx.emit({ kind: "data-plane", message: { kind: "task", task } });
   }
 

@@ -339,8 +339,9 @@ class Port {
   now = instant(0);
 
   constructor(...tasks: readonly string[]) {
-    this.connections = new ProxyConnections(this.balancer, this.meters, (backend, port) => {
-      if (this.closedTasks.has(backend.taskId)) return { kind: "none" };
+    this.connections = new ProxyConnections(this.balancer, this.meters, (_now, pick) => {
+      const { backend, targetPort: port } = pick;
+      if (this.closedTasks.has(backend.taskId)) return undefined;
       return { kind: "local", address: backend.taskId, port };
     });
     this.table(...tasks);

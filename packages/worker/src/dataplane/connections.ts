@@ -22,7 +22,7 @@
  * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
-import type { RouteBackend, Transport } from "@skein/common/model/routes";
+import type { Transport } from "@skein/common/model/routes";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
@@ -32,7 +32,7 @@ import {
   CONNECT_TIMEOUT_MS,
   PORT_CONNECTIONS_MAX,
 } from "../limits.ts";
-import type { Balancer, ClientInfo, PortRoute, RouteKey } from "./balancer.ts";
+import type { Balancer, ClientInfo, PickedBackend, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { IdMap } from "./id-map.ts";
 import { RetryBudget } from "./retry-budget.ts";
@@ -92,11 +92,12 @@ export type ConnectionEffect =
       readonly reason: string;
     };
 
-/** Resolves a backend to a target. Returns `none` for a local task that is gone or draining. */
+/** Resolves a backend to a target. Undefined if the task cannot take this client now. */
 export type BackendResolver = (
-  backend: RouteBackend,
-  targetPort: number,
-) => ConnectTarget | { readonly kind: "none" };
+  now: Instant,
+  pick: PickedBackend,
+  client: ClientRequest,
+) => ConnectTarget | undefined;
 
 /** A client's connection or request. `id` is new for every connection, request and stream. */
 export interface ClientRequest extends ClientInfo {
@@ -198,6 +199,10 @@ export class ProxyConnections {
     const pending = this.#pending.get(id);
     if (pending?.attempt === attempt && pending.task !== undefined) return pending.task;
     return pending?.slow?.get(attempt);
+  }
+
+  isOpen(id: number): boolean {
+    return (this.#active.get(id) ?? this.#pending.get(id)) !== undefined;
   }
 
   /** The task that serves an active connection or request. */
@@ -354,8 +359,8 @@ export class ProxyConnections {
       if (pick === undefined) return undefined;
       const { taskId } = pick.backend;
       pending.last = taskId;
-      const target = this.#resolve(pick.backend, pick.targetPort);
-      if (target.kind !== "none") return { taskId, target };
+      const target = this.#resolve(now, pick, pending.client);
+      if (target !== undefined) return { taskId, target };
     }
   }
 

@@ -13,7 +13,7 @@ import type { IngressOptions } from "@skein/common/model/ingress-options";
 import type { RouteBackend, ServiceRoute, Transport } from "@skein/common/model/routes";
 import { listAddressedTasks, selectBackendsForPort } from "@skein/common/model/routes";
 import { earliest, type Instant } from "@skein/common/time";
-import { Balancer, type PortRoute } from "./balancer.ts";
+import { Balancer, type PickedBackend, type PortRoute } from "./balancer.ts";
 import {
   type ClientRequest,
   type ConnectionEffect,
@@ -27,6 +27,7 @@ import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts"
 import type { LocalTask, MessageToDataPlane } from "./protocol.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
 import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
+import { StoppingTasks } from "./stopping-tasks.ts";
 import type { StreamErrorCode } from "./stream-frame.ts";
 
 export type DataPlaneInput =
@@ -46,6 +47,8 @@ export type DataPlaneInput =
   | { readonly kind: "lost"; readonly id: number }
   /** No byte of the request was written to its task, so it needs a backend again. */
   | { readonly kind: "unsent"; readonly id: number }
+  /** The task answered with 5xx, here or at another node. */
+  | { readonly kind: "server-error"; readonly taskId: TaskId }
   /** The task lacks the requested file, and another version serves too. */
   | { readonly kind: "missed"; readonly id: number }
   /** A safe request waits for a response from a silent node. Repeated while that lasts. */
@@ -105,6 +108,8 @@ export type DataPlaneEffect =
       readonly code: StreamErrorCode;
       readonly reason: string;
     }
+  /** Pass `server-error` on to the task's node. */
+  | { readonly kind: "report-error"; readonly backend: RouteBackend }
   /** How ports and services are to be served; sent with every table. */
   | { readonly kind: "serve"; readonly plan: ServingPlan }
   | { readonly kind: "report"; readonly id: number; readonly stats: DataPlaneStats }
@@ -159,6 +164,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   readonly #udpPorts = new PublishedPorts("udp");
   readonly #prober = new ReadinessProber((task, port) => this.#isServedElsewhere(task, port));
   readonly #connections: ProxyConnections;
+  readonly #stopping = new StoppingTasks((id) => this.#connections.isOpen(id));
   /** Streams from other nodes to tasks on this node. */
   readonly #relayed = new Map<number, RelayedStream>();
   readonly #drains = new DrainMonitor({
@@ -175,8 +181,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   constructor(self: NodeId) {
     this.#self = self;
     this.#balancer = new Balancer(self);
-    this.#connections = new ProxyConnections(this.#balancer, this.#counters, (backend, port) =>
-      this.#resolve(backend, port),
+    this.#connections = new ProxyConnections(this.#balancer, this.#counters, (now, pick, client) =>
+      this.#stopping.admit(now, pick.backend.taskId, client) ? this.#resolve(pick) : undefined,
     );
   }
 
@@ -213,6 +219,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#connections[input.kind](input.id);
       case "lost":
         return this.#lost(now, input.id);
+      case "server-error":
+        return this.#serverError(input.taskId);
       case "unsent":
       case "missed":
       case "hedge":
@@ -314,6 +322,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   #routes(now: Instant, routes: readonly ServiceRoute[]): readonly DataPlaneEffect[] {
     this.#table = routes;
     this.#taskServices = undefined;
+    this.#stopping.replace(routes);
     const published = this.#balancer.replace(routes, now);
     this.#counters.retain(new Set(routes.map((route) => route.name)));
     const loopback = indexLoopbackAddresses(this.#balancer.routes());
@@ -358,15 +367,23 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task, "lost")];
   }
 
+  /** This node drops a stopping task at once. Its own node then drains it for all others. */
+  #serverError(taskId: TaskId): readonly DataPlaneEffect[] {
+    const backend = this.#stopping.noteServerError(taskId);
+    if (this.#prober.get(taskId)?.stopping)
+      return [{ kind: "post", message: { kind: "server-error", taskId } }];
+    return backend ? [{ kind: "report-error", backend }] : [];
+  }
+
   /**
    * Local tasks are reached directly. This node knows that one drains or is gone before the serving
    * table says so.
    */
-  #resolve(backend: RouteBackend, port: number): ConnectTarget | { readonly kind: "none" } {
+  #resolve({ backend, targetPort: port }: PickedBackend): ConnectTarget | undefined {
     const { taskId, nodeId, dataAddress } = backend;
     if (nodeId !== this.#self) return { kind: "remote", dataAddress, nodeId, taskId, port };
     const task = this.#prober.get(taskId);
-    if (task === undefined || task.draining) return { kind: "none" };
+    if (task === undefined || task.draining) return undefined;
     return { kind: "local", address: task.hostAddress, port };
   }
 

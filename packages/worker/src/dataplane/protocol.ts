@@ -62,6 +62,8 @@ export interface LocalTask {
   readonly pid: number;
   /** True: refuse new relayed streams with `draining`, so that ingress takes the next task. */
   readonly draining: boolean;
+  /** The task serves after its stop signal. */
+  readonly stopping?: true;
   /** The task fails its health check and runs on. */
   readonly unhealthy?: true;
   /** The task's overlay networks. Absent if it is only on the default network. */
@@ -240,6 +242,8 @@ export type MessageFromDataPlane =
     }
   /** Whether a draining task has open HTTP requests, on any node, while another task serves. */
   | { readonly kind: "draining"; readonly taskId: TaskId; readonly awaitsRequests: boolean }
+  /** A `stopping` task has answered with 5xx, on any node. */
+  | { readonly kind: "server-error"; readonly taskId: TaskId }
   /** All `suspectNodes` that do not respond to this node. */
   | { readonly kind: "unreachable"; readonly nodes: readonly NodeId[] }
   /** Why a starting task does not serve. `ports` becomes the `warningPorts` of its status. */

@@ -1,6 +1,6 @@
 /**
  * The keys that a node gossips about its own tasks and ports. `task/<id>` holds `[state,
- * draining]`, followed by the ports that the task was found listening on. `closed/<id>` lists the
+ * phase]`, followed by the ports that the task was found listening on. `closed/<id>` lists the
  * target ports that it does not listen on. `port/<n>` and `port/<n>/udp` say that this node serves
  * that published port. On the loopback plane, `framed/<id>` says that the task is in this node's
  * inner network, and that frames reach it.
@@ -22,10 +22,12 @@ import type {
 const TASK_KEY_PORTS_MAX = 64;
 /** A state is gossiped as its index. */
 const STATES = ["out", "in", "unhealthy", "busy"] as const;
+/** So is a phase. A node of 0.16.0 reads `stopping` as `running`. */
+const PHASES = ["running", "draining", "stopping"] as const;
 
 export interface TaskEndpoint {
   readonly state: (typeof STATES)[number];
-  readonly draining: boolean;
+  readonly phase: (typeof PHASES)[number];
   /** Absent if the ports were not examined, because the task is on no overlay network. */
   readonly listens?: readonly number[];
   readonly closedPorts?: readonly number[];
@@ -73,20 +75,20 @@ export function decodeTaskEndpoint(
   const value = read(taskKey(taskId));
   const decoded = value === undefined ? undefined : decodeJson(schema, value);
   if (decoded === undefined) return undefined;
-  const [state, draining, listens] = decoded;
+  const [state, phase, listens] = decoded;
   const [closedPorts, more = []] = [closedKey(taskId), moreKey(taskId)].map((key) => {
     const list = read(key);
     return list === undefined ? undefined : decodeJson(ports, list);
   });
   return {
     state: STATES[state] ?? "out",
-    draining: draining === 1,
+    phase: PHASES[phase] ?? "running",
     ...(listens && { listens: [...listens, ...more] }),
     ...(closedPorts && { closedPorts }),
   };
 }
 
-const OUT: TaskEndpoint = { state: "out", draining: false };
+const OUT: TaskEndpoint = { state: "out", phase: "running" };
 
 /** Turns messages between the agent and the data plane into writes of this node's gossip keys. */
 export class EndpointPublisher {
@@ -103,7 +105,7 @@ export class EndpointPublisher {
   onAgentMessage(message: MessageToDataPlane): readonly EndpointWrite[] {
     if (message.kind === "task-gone") return this.#ended(message.taskId);
     if (message.kind !== "task") return [];
-    const { taskId, draining, targetPorts, networks } = message.task;
+    const { taskId, draining, stopping, targetPorts, networks } = message.task;
     this.#gone.delete(taskId);
     if (targetPorts.length === 0 && networks === undefined) {
       this.#unexposed.add(taskId);
@@ -114,11 +116,13 @@ export class EndpointPublisher {
     // A task without ports has nothing to probe, so it is in rotation at once.
     const known =
       this.#tasks.get(taskId) ??
-      (targetPorts.length === 0 ? ({ state: "in", draining: false } as const) : undefined);
+      (targetPorts.length === 0 ? ({ state: "in", phase: "running" } as const) : undefined);
     // No node routes to a task that was never in rotation, so there is nothing to withdraw.
     if (known === undefined) return [];
+    if (draining) return this.#put(taskId, { ...known, phase: "draining" });
     // The task may have closed its ports while it drained, so the next probe decides.
-    return this.#put(taskId, known.draining && !draining ? OUT : { ...known, draining });
+    const endpoint = known.phase === "draining" ? OUT : known;
+    return this.#put(taskId, { ...endpoint, phase: stopping ? "stopping" : "running" });
   }
 
   /** Handles a report from the data plane. */
@@ -129,10 +133,10 @@ export class EndpointPublisher {
     if (message.kind !== "in-rotation" && message.kind !== "out-of-rotation") return [];
     const { taskId } = message;
     if (this.#unexposed.has(taskId)) return [];
-    const draining = this.#tasks.get(taskId)?.draining ?? false;
+    const phase = this.#tasks.get(taskId)?.phase ?? "running";
     const { closedPorts } = message;
     const state = message.kind === "in-rotation" ? "in" : message.busy ? "busy" : "out";
-    return this.#put(taskId, { state, draining, ...(closedPorts && { closedPorts }) });
+    return this.#put(taskId, { state, phase, ...(closedPorts && { closedPorts }) });
   }
 
   /** Takes this node's tasks in the newest table, and deletes the keys of ended ones not in it. */
@@ -183,7 +187,7 @@ export class EndpointPublisher {
     const listens = this.#listens.get(taskId)?.slice(0, TASK_KEY_PORTS_MAX);
     const state = [
       STATES.indexOf(isUnhealthy ? "unhealthy" : endpoint.state),
-      endpoint.draining ? 1 : 0,
+      PHASES.indexOf(endpoint.phase),
     ];
     const value = JSON.stringify(listens === undefined ? state : [...state, listens]);
     return [...closed, { key: taskKey(taskId), value }];

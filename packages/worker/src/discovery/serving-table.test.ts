@@ -255,6 +255,21 @@ describe("the endpoints of a node", () => {
     expect(own.onAgentMessage({ kind: "task-gone", taskId: t1 })).to.deep.equal([]);
   });
 
+  it("mark a task that serves after its stop signal, for every node's table", () => {
+    const own = new EndpointPublisher();
+    own.onDataPlaneReport({ kind: "in-rotation", taskId: t1 });
+    own.onAgentMessage({ kind: "task", task: { ...task, draining: true } });
+    own.onAgentMessage({ kind: "task", task: { ...task, draining: false, stopping: true } });
+    const writes = own.onDataPlaneReport({ kind: "in-rotation", taskId: t1 });
+    // Earlier releases take only 1 for draining.
+    expect(writes).to.deep.equal([{ key: "task/t1", value: "[1,2]" }]);
+
+    const table = new ServingTable(SELF);
+    table.setLeaderRoutes([expecting("t0", "t1")], 5);
+    const [served] = table.next(member({ "task/t1": "[1,2]" }), true)?.routes ?? [];
+    expect(served?.backends.map(({ stopping }) => stopping)).to.deep.equal([undefined, true]);
+  });
+
   it("mark an ended task as out of rotation while the table lists it (W1)", () => {
     const own = new EndpointPublisher();
     own.onDataPlaneReport({ kind: "in-rotation", taskId: t1 });

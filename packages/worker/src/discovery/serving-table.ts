@@ -200,10 +200,11 @@ function applyGossip(
   const { spaces } = gossip.inspect();
   const endpoint = decodeTaskEndpoint((key) => spaces.value(backend.nodeId, key), backend.taskId);
   if (endpoint === undefined) return serveUnknown ? backend : { ...backend, starting: true };
-  const { state, draining, listens, closedPorts } = endpoint;
-  if (state === "out" || draining) return undefined;
+  const { state, phase, listens, closedPorts } = endpoint;
+  if (state === "out" || phase === "draining") return undefined;
   const known = {
     ...backend,
+    ...(phase === "stopping" && { stopping: true as const }),
     ...(listens && { listens: [...listens] }),
     ...(closedPorts && { closedPorts: [...closedPorts] }),
   };

@@ -318,6 +318,8 @@ export class DataPlaneHost {
         return this.#streams.reject(effect.id, effect.code, effect.reason);
       case "ask-requests":
         return this.#streams.askRequests(effect.link, effect.taskId);
+      case "report-error":
+        return this.#dialer.reportError(effect.backend);
       case "report":
         return this.#report(effect);
       case "shut":

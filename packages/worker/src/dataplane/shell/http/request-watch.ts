@@ -2,6 +2,7 @@
  * Reports one request as evidence: about each task that it is sent to, and once about its port or
  * domain. A failure is no evidence if the link to the task's node is at fault.
  */
+import type { TaskId } from "@skein/common/ids";
 import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
 import type { RouteKey } from "../../balancer.ts";
 import type { EntryRequest } from "../../http/entry-evidence.ts";
@@ -15,6 +16,7 @@ type TaskLink = Pick<Conn, "isSilent" | "checkAlive">;
 
 /** The request at one task. */
 interface Attempt {
+  readonly task: TaskId;
   readonly link: TaskLink;
   readonly request: WatchedRequest;
   hasLinkFailed: boolean;
@@ -60,17 +62,18 @@ export class RequestWatch {
     const { method, target } = this.#head;
     const now = this.#context.now();
     const request = evidence.begin(now, { service, task, client: this.#client, method, target });
-    this.#attempt = { link, request, hasLinkFailed: false, hasClientLeft: false };
+    this.#attempt = { task, link, request, hasLinkFailed: false, hasClientLeft: false };
     if (this.#isWhole) evidence.sent(now, request);
   }
 
   responded(status: number): void {
-    const request = this.#attempt?.request;
-    if (request === undefined) return;
+    if (this.#attempt === undefined) return;
 
+    const { request, task } = this.#attempt;
     const { evidence, entries } = this.#context;
     const now = this.#context.now();
     evidence.responded(now, request, status);
+    if (status >= 500) this.#context.submit({ kind: "server-error", taskId: task });
     if (this.#atEntry) {
       entries.responded(now, this.#atEntry, status, isWarmingUp(now, request, status));
     }

@@ -31,6 +31,8 @@ export interface MuxEvents {
   countRequests?(task: TaskId): number;
   /** The answer to `askRequests`. */
   requests?(task: TaskId, count: number): void;
+  /** The other end has called `reportError`. */
+  serverError?(task: TaskId): void;
 }
 
 /** Tells a node of 0.16.0 that this end reads the frames `reuse` and `limit`, and marks. */
@@ -145,6 +147,11 @@ export class MuxLink {
     this.send(0, { kind: "refused", code: "draining", reason: task });
   }
 
+  /** Says that the peer's task has answered with 5xx. A node of 0.16.0 ignores it. */
+  reportError(task: TaskId): void {
+    this.send(0, { kind: "refused", code: "unreachable", reason: task });
+  }
+
   /** Asks that the task of the stream, which opens next, sees the proxy address. */
   markAsProxy(stream: number): void {
     this.send(stream, { kind: "accepted" });
@@ -210,6 +217,7 @@ export class MuxLink {
       case "end":
         return this.#retiring();
       case "refused":
+        if (frame.code === "unreachable") return this.#events.serverError?.(taskId(frame.reason));
         return frame.code === "draining" ? this.#answerRequests(taskId(frame.reason)) : undefined;
       default:
         return;

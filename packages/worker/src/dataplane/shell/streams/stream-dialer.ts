@@ -70,6 +70,10 @@ export class StreamDialer {
     return chosen === undefined ? () => undefined : chosen.take(claim);
   }
 
+  reportError(task: DataPlanePeer & { readonly taskId: TaskId }): void {
+    for (const link of this.#links.get(peerKey(task)) ?? []) link.reportError(task.taskId);
+  }
+
   shut(): void {
     this.#shut = true;
     for (const links of this.#links.values()) for (const link of links) link.shut();
@@ -186,6 +190,10 @@ class DialledLink implements LinkReceiver {
 
   isOpen(): boolean {
     return this.#mux !== undefined;
+  }
+
+  reportError(task: TaskId): void {
+    this.#mux?.reportError(task);
   }
 
   take(claim: StreamLinkRequest): () => void {

@@ -103,6 +103,7 @@ export class StreamServer {
       open: (stream, request, asProxy) => this.#open({ mux, link: id }, stream, request, asProxy),
       requests: (taskId, count) =>
         this.#options.submit({ kind: "link-requests", link: id, taskId, count }),
+      serverError: (taskId) => this.#options.submit({ kind: "server-error", taskId }),
       idle: () => undefined,
       alive: () => undefined,
     });
