@@ -96,6 +96,7 @@ const QUICK: readonly Definition[] = [
 /** Each repeats, at a larger size or with other faults, what the test in its comment shows. */
 const ONLY_LONG = [
   "test/cli/follower.test.ts", // test/contract/engine-api-leader.test.ts, and test/chaos
+  "test/cli/majority.test.ts", // test/sim/deployments/server-down.test.ts
   "test/cli/full/cdn-guide.test.ts", // test/integration/ingress-proxies.test.ts
   "test/cli/full/chaos-apps.test.ts", // test/cli/chaos.test.ts
   "test/cli/full/database.test.ts", // test/failures/volumes.test.ts, and test/production

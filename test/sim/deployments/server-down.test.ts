@@ -1,4 +1,6 @@
 /** Deployments of a site with a database of three members, while one of three servers is off. */
+import { must } from "@skein/common/assert";
+import { buildMajorityWaiver } from "@skein/manager/api/majority-waiver";
 import { expect } from "chai";
 import { SmallSite } from "./small-site.ts";
 import { describeProgram, describeWeb } from "./stack.ts";
@@ -66,6 +68,19 @@ describe("a simulated deployment while a server is off", () => {
       expect(describeSite(site)).to.equal("succeeded: 2 222 222");
     });
   }
+
+  it("succeeds when a user ends the wait for the majority, and waits again next time", () => {
+    const site = startSite("n3");
+    site.deploy(describeFile({ web: 2, agent: 2, db: 2 }));
+    const { view } = site.cluster;
+    const waiver = buildMajorityWaiver(view, must(view.serviceByName("shop_db"), "the database"));
+    site.propose(waiver.ok ? waiver.value : expect.fail(waiver.error.message));
+    pass(site, 60_000);
+    expect(describeSite(site)).to.equal("succeeded: 2 22 22");
+
+    site.deploy(describeFile({ web: 2, agent: 2, db: 3 }));
+    expect(describeSite(site)).to.equal("failed: 2 22 22");
+  });
 
   it("still undoes a bad version beside the database that waits", () => {
     const site = startSite("n3");

@@ -138,7 +138,7 @@ export const SKEIN_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly 
   "GET /services/{id}/logs": ["access", "framed", "until", "deleted", "origin", "masked"],
   "GET /tasks": ["brief"],
   "GET /tasks/{id}/logs": ["framed", "until", "deleted", "origin", "masked"],
-  "POST /services/{id}/update": ["to", "no-undo"],
+  "POST /services/{id}/update": ["to", "no-undo", "ignore-majority"],
   "POST /images/load": ["transient"],
 };
 

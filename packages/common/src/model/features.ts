@@ -145,6 +145,8 @@ export const FEATURES = {
   wrongClocks: 18,
   /** A network may take the subnet of a removed one. */
   inheritedSubnets: 18,
+  /** An update's `ignoresMajority`. */
+  ignoredMajority: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -219,6 +219,8 @@ export const updateStatusSchema = v.object({
    * successor could not have started. Since command version 16.
    */
   cause: v.exactOptional(v.picklist(["deadline", "requests", "successor"])),
+  /** A user has ended this update's wait for a majority. Since command version 18. */
+  ignoresMajority: v.exactOptional(v.literal(true)),
 });
 export type UpdateStatus = Decoded<typeof updateStatusSchema>;
 

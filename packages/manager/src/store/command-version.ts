@@ -133,6 +133,10 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["siteEvidence", usesSiteEvidence],
   ["lostWrites", usesLostWrites],
   ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
+  [
+    "ignoredMajority",
+    (command) => command.kind === "set-update-status" && "ignoresMajority" in command.status,
+  ],
   ["eviction", (command) => command.kind === "change-images" && command.change.action === "evict"],
   ["eviction", (command) => command.kind === "change-images" && "isTransient" in command.change],
   ["hostNetwork", serviceField(({ task }) => task.hostNetwork === true)],

@@ -5,6 +5,7 @@ import type { ApiService } from "@skein/common/api/objects";
 import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import { parseBundleReference } from "@skein/common/bundle/reference";
 import { isContainerImage } from "@skein/common/image/reference";
+import { Option } from "commander";
 import { type ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { type BundlePushOptions, pushBundle } from "../image/push-bundle.ts";
@@ -47,6 +48,7 @@ type UpdateFlags = ServiceCommandFlags & {
   readonly replicas?: number;
   readonly force?: boolean;
   readonly rollback?: boolean;
+  readonly ignoreMajority?: boolean;
   readonly args?: string;
   readonly image?: string;
   readonly resolveImage?: boolean;
@@ -116,6 +118,7 @@ function addCreate(service: SkeinCommand): void {
 function addChange(parent: SkeinCommand): void {
   const prefix = getCommandPath(parent);
   const command = parent.subcommand("update <service>", "Update a service");
+  const sharedFlags = command.options.length;
   addResolveImageFlags(command);
   addSecretConfigFlags(addSpecFlags(command, "update"), "update")
     .option("--args <command>", "New command and arguments, separated by spaces")
@@ -123,6 +126,11 @@ function addChange(parent: SkeinCommand): void {
     .option(...BUNDLE_OPTION)
     .option("--force", "Replace the tasks even if nothing changed")
     .option("--rollback", "Roll back to the previous version")
+    .addOption(
+      new Option("--ignore-majority", "Let the update that waits for a majority go on").conflicts(
+        command.options.slice(sharedFlags).map((option) => option.attributeName()),
+      ),
+    )
     .option(...DETACH_OPTION)
     .option(...TIMEOUT_OPTION)
     .option(...QUIET_OPTION)
@@ -223,7 +231,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
     ? sendRollback(what, (more) =>
         updateSpec({ ...request, query: { ...rollbackQuery(flags), ...more } }),
       )
-    : updateSpec(request));
+    : updateSpec({ ...request, query: flags.ignoreMajority ? { "ignore-majority": "1" } : {} }));
   warnings.forEach(printNotice);
   await finishServiceCommand(flags, [written]);
 }

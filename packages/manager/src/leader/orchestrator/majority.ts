@@ -3,7 +3,7 @@
  * them, such as etcd.
  *
  * Invariant O26: an update does not take the majority from such a service, unless its `parallelism`
- * allows that many replicas to be down at once.
+ * allows that many replicas to be down at once, or a user has ended this update's wait.
  */
 import type { Service } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
@@ -44,6 +44,7 @@ export function findMajorityMargin(
   service: Service,
   now?: StoreTime,
 ): MajorityMargin | undefined {
+  if (service.updateStatus?.ignoresMajority) return undefined;
   const { parallelism, order } = getUpdateConfig(service);
   if (order !== "stop-first" || parallelism === 0 || !hasMembers(view, service)) return undefined;
 

@@ -1,5 +1,6 @@
 import type { UpdateConfig } from "@skein/common/model/service";
 import { expect } from "chai";
+import { buildMajorityWaiver } from "../../api/majority-waiver.ts";
 import { findServiceProblems } from "../../api/status/service-problems.ts";
 import { VOLUME_WAIT_MS_DEFAULT } from "../../store/limits.ts";
 import { VolumeCluster } from "../volumes/cluster.testing.ts";
@@ -174,7 +175,7 @@ describe("an update of replicas with their own volumes", () => {
     });
   }
 
-  it("goes on one by one after the command that it advises", () => {
+  it("goes on one by one after the command that it advises, for this update only", () => {
     const sim = new Servers(3);
     sim.lose(3);
     sim.release();
@@ -182,12 +183,23 @@ describe("an update of replicas with their own volumes", () => {
     const [problem] = findServiceProblems(sim.view, sim.service("app"), sim.now);
     expect(problem).to.include({ kind: "update-waiting", severity: "warning" });
     expect(problem?.problem).to.include("1 of 3 replicas").and.include("app.3 waits for node");
-    expect(problem?.remedy).to.match(/skein service update --update-parallelism 2 app$/);
+    expect(problem?.remedy).to.match(/skein service update --ignore-majority app$/);
 
-    sim.change("app", { update: { ...ROLLS_BACK, parallelism: 2 } });
+    const { specIndex } = sim.service("app");
+    for (const _ of ["first", "repeated"]) {
+      const waiver = buildMajorityWaiver(sim.view, sim.service("app"));
+      sim.apply(waiver.ok ? waiver.value : expect.fail(waiver.error.message));
+    }
     sim.pass(0);
     expect([sim.versions, sim.servingMin]).to.deep.equal(["110", 1]);
     expect(sim.rollout.state).to.equal("complete");
+    expect(sim.service("app").specIndex).to.equal(specIndex);
+    expect(buildMajorityWaiver(sim.view, sim.service("app")).ok).to.equal(false);
+
+    sim.release(2);
+    sim.pass(3_600_000);
+    expect(sim.versions).to.match(/^11/);
+    expect(sim.rollout).to.include({ state: "blocked", cause: "majority" });
   });
 
   it("does not believe a node's old reports when it returns", () => {

@@ -12,6 +12,7 @@ import { isSpecVersionCurrent } from "../../../store/compare.ts";
 import { type ServiceRenderOptions, serviceToEngine } from "../../engine/service.ts";
 import { validatePortsStayPrivate } from "../../engine/service-port-addresses.ts";
 import type { ServiceSpecContext } from "../../engine/service-spec.ts";
+import { buildMajorityWaiver } from "../../majority-waiver.ts";
 import { resolveService } from "../../resolve.ts";
 import { findPlatformError } from "../../service-platforms.ts";
 import { listRemovalWarnings, listServiceWarnings } from "../../service-warnings.ts";
@@ -85,6 +86,13 @@ const serviceUpdate = idempotentWrite(updatedReply, async (backend, request) => 
   const body = orThrow(jsonBody(request));
   const version = orThrow(parseObjectVersion("service", getParameter(request, "version")));
   const service = orThrow(resolveService(backend.view, request.subject));
+  if (orThrow(parseBoolParameter("ignore-majority", getParameter(request, "ignore-majority")))) {
+    const command = orThrow(buildMajorityWaiver(backend.view, service));
+    const operation = `update of service ${service.spec.name}`;
+    const written = await proposeWrite(backend, request, { command, operation });
+    return written.ok ? updatedReply(written.value) : written.error;
+  }
+
   const update = orThrow(
     buildServiceUpdate(service, {
       body: restoreExactSpec(request, body, service),
