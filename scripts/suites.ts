@@ -130,6 +130,7 @@ const ONLY_LONG = [
   "test/hosts/up-and-join.test.ts", // test/hosts/first-hour.test.ts
   "test/images/bad-cases.test.ts", // test/images/registry.test.ts, and image-store.test.ts
   "test/images/exec-hangup.test.ts", // disconnect.test.ts, test/integration/containers.test.ts
+  "test/hosts/new-addresses.test.ts", // test/sim/address-changes.test.ts
   "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
   "test/kernel/local-cluster.test.ts", // test/kernel/planes.test.ts, test/cli/full/life.test.ts
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released

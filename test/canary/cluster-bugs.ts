@@ -276,4 +276,16 @@ export const REMOVAL_BUGS: readonly PlantedBug[] = [
     why: "a service that still served is down until the disk is repaired",
     hunt: SIMULATOR,
   },
+  {
+    name: "a manager dials its peers only at their recorded addresses",
+    edits: [
+      {
+        file: "packages/manager/src/manager.ts",
+        from: "this.#peers.relocate(node, address)",
+        to: "undefined",
+      },
+    ],
+    why: "managers that boot with each other's addresses never elect a leader",
+    hunt: SIMULATOR,
+  },
 ];

@@ -132,6 +132,11 @@ export class BridgedHosts {
     return this.address(to);
   }
 
+  /** Makes the test's own process ask again which host has an address. */
+  async forgetNeighbors(): Promise<void> {
+    await ip(`neighbor flush dev ${this.#name}`);
+  }
+
   /** Unplugs or reconnects the host's network link. */
   async setCable(at: number, state: "up" | "down"): Promise<void> {
     await ip(`link set ${this.#cable(at)} ${state}`);

@@ -103,7 +103,7 @@ describe("expired certificates", function () {
   async function rejoin(identity: NodeIdentity, token: string, remote = address) {
     writeNodeIdentity(directory, identity);
     const node = { directory, identity, config: { address: "127.0.0.1" }, log: silentLog };
-    const deps = { ...node, wall: Date.now, rejoined: () => undefined };
+    const deps = { ...node, wall: Date.now, rejoined: () => undefined, hint: () => undefined };
     const body = JSON.stringify({ RemoteAddrs: [remote], JoinToken: token });
     const reply = await serveRejoin(deps, Buffer.from(body));
     const stored = readNodeIdentity(directory);

@@ -238,6 +238,7 @@ function followIdentity(adapters: Adapters, backend: ApiBackend, trust: CaServer
     trust,
     directory: join(stateDir, "identity"),
     unapplied: unappliedTrusts,
+    hint: (addresses) => running?.search.hint(addresses),
     show: (next) => adapters.tls.setIdentity(next),
     changed: (next) => {
       adapters.signer.setIdentity(next);

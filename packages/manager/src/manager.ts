@@ -12,6 +12,7 @@ import type { LinkAcceptor, Listener, RefusalCause } from "@skein/common/io/netw
 import { getListenHost } from "@skein/common/model/node-config";
 import { fail } from "@skein/common/result";
 import type { Instant } from "@skein/common/time";
+import { ManagerSearch } from "@skein/common/trust/manager-search";
 import type { Proposal, RaftConfiguration, RaftEffect, RaftInput } from "@skein/raft/protocol";
 import { createRaft, type Raft } from "@skein/raft/raft";
 import { computeBaseSlackMs } from "@skein/raft/slack";
@@ -60,6 +61,7 @@ export class Manager {
   readonly #raft: Raft;
   readonly #driver: StateMachineDriver<RaftInput, RaftEffect>;
   readonly #peers: RaftPeers;
+  readonly search: ManagerSearch;
   readonly #snapshots: SnapshotExchange;
   readonly #membership: RaftMembership;
   readonly #splitBrain: SplitBrainDetector;
@@ -119,6 +121,7 @@ export class Manager {
     });
     this.#driver = this.#createDriver();
     this.#peers = this.#createPeers();
+    this.search = this.#createSearch();
     this.#splitBrain = new SplitBrainDetector({
       deps,
       view: this.view,
@@ -133,6 +136,7 @@ export class Manager {
       view: this.view,
       submit: (input) => this.#driver.submit(input),
       status: () => this.status(),
+      found: () => this.search.found.values(),
       lives: () => this.#peers.incarnations,
       versions: () => this.#peers.versions,
       propose: (command, done) => this.propose(command, undefined, done),
@@ -154,7 +158,13 @@ export class Manager {
   }
 
   get leader(): ManagerStatus["leader"] {
-    return this.#addresses[this.#leader ?? ""];
+    const member = this.#addresses[this.#leader ?? ""];
+    if (this.#leader === undefined || member === undefined) return undefined;
+    return { nodeId: member.nodeId, address: this.addressOf(this.#leader) ?? member.address };
+  }
+
+  addressOf(member: RaftId): string | undefined {
+    return this.#peers.addressOf(member);
   }
 
   /** The node of the latest leader, even if the configuration here does not list it yet. */
@@ -186,7 +196,7 @@ export class Manager {
         "/split-brain": this.#splitBrain.accept,
         "/dispatch": dispatch,
         "/withdrawals": createWithdrawalResponder({ ...this.#deps, view: this.view, isLeader }),
-        "/ping": () => createNoopLinkReceiver,
+        "/ping": this.search.withHints(() => createNoopLinkReceiver),
         ...extraPaths,
       },
       (error) => {
@@ -276,6 +286,7 @@ export class Manager {
     this.#snapshots.close();
     this.#membership.close();
     this.#splitBrain.close();
+    this.search.close();
     this.#proposals.close();
     this.#reads.close();
     this.#driver.close();
@@ -288,8 +299,13 @@ export class Manager {
   #join(): void {
     this.#applyConfiguration(this.#raft.status().configuration);
     this.#driver.submit({ kind: "wake" });
-    this.#membership.start();
     this.#splitBrain.start();
+    this.search.start();
+    // The workers may not find a manager that has moved, even if it leads at once. One of them
+    // may have its old address, which the store will soon forget.
+    const { raftId } = this.#deps;
+    const recorded = this.#addresses[raftId]?.address;
+    if (recorded !== undefined && recorded !== this.addressOf(raftId)) this.search.hint([recorded]);
   }
 
   /**
@@ -307,6 +323,7 @@ export class Manager {
     this.#addresses = configuration.addresses;
     this.#peers.configure(configuration);
     this.#snapshots.transfers.configure(configuration);
+    this.#membership.announce();
     this.#duties?.managersChanged(listManagerAddresses(this.status()));
   }
 
@@ -342,7 +359,7 @@ export class Manager {
         this.#applyConfiguration(effect.configuration);
         return;
       case "send-snapshot":
-        this.#snapshots.send(effect.to, effect.term);
+        this.#snapshots.send(effect.to, effect.term, this.addressOf(effect.to));
         return;
       case "install-snapshot":
         this.#snapshots.install(effect.meta);
@@ -464,6 +481,21 @@ export class Manager {
       createRaftHost({ storage, perform, fatal, watch: this.#disk }),
       clock,
     );
+  }
+
+  #createSearch(): ManagerSearch {
+    const { config, announceTo } = this.#deps;
+    return new ManagerSearch({
+      ...this.#deps,
+      spreads: true,
+      hasLeader: () => this.#leader !== undefined,
+      managers: () => [
+        ...listManagerAddresses(this.status()),
+        ...(announceTo?.() ?? config.managers),
+      ],
+      nodes: () => this.view.nodes.list().map(({ description }) => description.controlAddress),
+      found: (node, address) => this.#peers.relocate(node, address),
+    });
   }
 
   #createPeers(): RaftPeers {

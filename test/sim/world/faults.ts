@@ -2,6 +2,7 @@
 
 import type { Counts } from "../report.ts";
 import type { SimRandom } from "../sim-random.ts";
+import { exchangeAddresses } from "./address-changes.ts";
 import { failDisk } from "./failed-disks.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { World } from "./world.ts";
@@ -107,6 +108,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       for (const node of stopped) node.continue();
     };
   },
+  "addresses change at a reboot": exchangeAddresses,
   "hand over": (world) => {
     world.leader()?.toManager(0, (manager) => manager?.resign());
     return undefined;

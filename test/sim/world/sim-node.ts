@@ -266,6 +266,8 @@ export class SimNode {
       log: this.#log("worker"),
       metrics: noMetrics,
       published: () => undefined,
+      managersListed: (listed) =>
+        (this.config = { ...this.config, managers: [...new Set(listed)] }),
       trusted: ({ removed }) => {
         this.#denied = removed;
         process.endpoint.setRemoved(removed);
@@ -295,11 +297,16 @@ export class SimNode {
   move(address: string): void {
     this.killManager(false);
     this.killWorker();
+    this.setAddress(address);
+    this.startAll();
+  }
+
+  /** Changes `node.json`, for the next start. */
+  setAddress(address: string): void {
     const { address: old, managerPort: port, managers } = this.config;
     const own = `${address}:${port}`;
     const known = managers.map((one) => (one === `${old}:${port}` ? own : one));
     this.config = { ...this.config, address, managers: known };
-    this.startAll();
   }
 
   /** Makes the manager's synced disk calls fail, starting with call number `after` from now. */

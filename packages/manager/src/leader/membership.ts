@@ -23,6 +23,8 @@ export interface RaftMembershipOptions {
   nextToken(): number;
   submit(input: RaftInput): void;
   status(): ManagerStatus;
+  /** The addresses at which a search has found managers. */
+  found(): Iterable<string>;
   lives(): ReadonlyMap<RaftId, string>;
   versions(): ReadonlyMap<RaftId, number>;
   propose(command: Command, done: ProposalCallback): void;
@@ -45,7 +47,8 @@ export class RaftMembership {
       ? redirectAnnouncement(this.#options.status())
       : this.#controller.accept(peer, query);
 
-  start(): void {
+  /** Call for each configuration. It may have an address that this manager has left. */
+  announce(): void {
     this.#announcer?.start();
   }
 
@@ -110,14 +113,14 @@ export class RaftMembership {
   }
 
   #createAnnouncer(): ManagerAnnouncer | undefined {
-    const { deps, status } = this.#options;
+    const { deps, status, found } = this.#options;
     const { announceTo, raftId, config, network, clock, log } = deps;
     if (announceTo === undefined) return undefined;
     const address = `${config.address}:${config.managerPort}`;
     return new ManagerAnnouncer({
       raftId,
       address,
-      managers: announceTo,
+      managers: () => [...new Set([...found(), ...announceTo()])],
       network,
       clock,
       log,
@@ -127,7 +130,7 @@ export class RaftMembership {
         const known = configuration.addresses[raftId]?.address;
         return isMember(configuration, raftId) && known === address;
       },
-      leads: () => status().raft.role === "leader",
+      leader: () => status().leader?.address,
       refused: (reason) => this.expelled(decodeRefusalCode(reason) ?? "expelled"),
     });
   }

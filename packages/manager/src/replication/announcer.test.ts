@@ -42,7 +42,7 @@ describe("the announcer", () => {
       clock,
       log: silentLog,
       isMember: () => requested.length >= 4,
-      leads: () => leads,
+      leader: () => (leads ? "new:1" : undefined),
       refused: () => undefined,
     });
     announcer.start();

@@ -26,10 +26,8 @@ export interface ManagerAnnouncerOptions {
   readonly clock: Clock;
   readonly log: Log;
   isMember(): boolean;
-  /**
-   * True if this manager is the leader. Other managers would redirect it to its own old address.
-   */
-  leads(): boolean;
+  /** The leader's present address, which may be this manager's own. */
+  leader(): string | undefined;
   /** Called when the leader rejects this Raft id permanently. */
   refused(reason: string): void;
 }
@@ -47,8 +45,9 @@ export class ManagerAnnouncer {
     this.#options = options;
   }
 
+  /** Does nothing while an announcement is under way. */
   start(): void {
-    this.#announce();
+    if (this.#timer === undefined && this.#dial === undefined) this.#announce();
   }
 
   close(): void {
@@ -58,11 +57,10 @@ export class ManagerAnnouncer {
   }
 
   #announce(): void {
-    const { isMember, leads, network, raftId, address } = this.#options;
+    const { isMember, leader, network, raftId, address } = this.#options;
     if (this.#closed || isMember()) return;
-    const target = leads() ? address : (this.#leader ?? this.#nextManager());
+    const target = leader() ?? this.#leader ?? this.#nextManager();
     this.#leader = undefined;
-    if (target === undefined) return;
     let open: Link | undefined;
     this.#dial = network.dial(
       { address: target, path: "/members", expectRole: "manager" },
@@ -77,6 +75,7 @@ export class ManagerAnnouncer {
           open?.close("announcement answered");
         },
         closed: (end) => {
+          this.#dial = undefined;
           if (open === undefined) this.#logOnce(`${target}: ${end.reason}`);
           this.#scheduleRetry();
         },
@@ -102,7 +101,7 @@ export class ManagerAnnouncer {
     });
   }
 
-  #nextManager(): string | undefined {
+  #nextManager(): string {
     const { managers, address } = this.#options;
     const others = managers().filter((other) => other !== address);
     this.#attempt += 1;

@@ -91,7 +91,7 @@ export class RaftPeers {
   /** Incoming connections, by peer. */
   readonly #incoming = new Map<RaftId, Set<Link>>();
   readonly #incarnations = new Map<RaftId, string>();
-  /** The address each member gave when it dialled. After a move, the configuration lags behind. */
+  /** Where each member said it is, or was found. After a move, the configuration lags behind. */
   readonly #reportedAddresses = new Map<RaftId, string>();
   /** The highest command version that each connected peer supports. */
   readonly #versions = new Map<RaftId, number>();
@@ -124,6 +124,19 @@ export class RaftPeers {
   /** The node of another member, which need not be in the configuration. */
   nodeOf(id: RaftId): NodeId | undefined {
     return this.#peers.get(id)?.nodeId;
+  }
+
+  /** The present address of a member, which the configuration may not have yet. */
+  addressOf(id: RaftId): string | undefined {
+    return id === this.#options.self ? this.#options.address : this.#peers.get(id)?.address;
+  }
+
+  /** Dials a member without a link at the address where its certificate has answered. */
+  relocate(node: NodeId, address: string): void {
+    const lost = [...this.#peers.values()].filter((peer) => peer.link === undefined);
+    for (const peer of lost) {
+      if (peer.nodeId === node) this.#recordAddress(peer.id, { nodeId: node, address });
+    }
   }
 
   /** The leader that transferred its leadership to this member for `term`, if one did. */

@@ -30,7 +30,7 @@ export class SnapshotExchange {
     });
   }
 
-  send(to: RaftId, term: Term): void {
+  send(to: RaftId, term: Term, address: string | undefined): void {
     const { storage, log } = this.#deps;
     const delivered = (ok: boolean): void =>
       this.#driver.submit({ kind: "snapshot-sent", to, delivered: ok });
@@ -42,7 +42,7 @@ export class SnapshotExchange {
         return;
       }
       const { meta, state } = result.value;
-      this.transfers.send(to, { term, meta, state }, delivered);
+      this.transfers.send(to, { term, meta, state }, delivered, address);
     });
   }
 

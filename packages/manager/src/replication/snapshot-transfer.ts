@@ -89,9 +89,14 @@ export class SnapshotTransfers {
 
   /**
    * Sends one snapshot. `done` says whether the receiver stored it durably. The transfer times out
-   * only when it makes no progress.
+   * only when it makes no progress. `address` is that of a member that has moved.
    */
-  send(to: RaftId, content: OutgoingSnapshot, done: (delivered: boolean) => void): void {
+  send(
+    to: RaftId,
+    content: OutgoingSnapshot,
+    done: (delivered: boolean) => void,
+    address?: string,
+  ): void {
     const member = this.#configuration?.addresses[to];
     if (member === undefined) {
       done(false);
@@ -100,7 +105,7 @@ export class SnapshotTransfers {
     const sender = new SnapshotSender(this.#options, content, done);
     this.#options.network.dial(
       {
-        address: member.address,
+        address: address ?? member.address,
         path: "/snapshot",
         query: `from=${this.#options.self}&to=${to}`,
         expect: nodeId(member.nodeId),

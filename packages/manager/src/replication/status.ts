@@ -23,6 +23,8 @@ export interface RaftMemberInfo {
   readonly raftId: string;
   readonly nodeId: string;
   readonly address: string;
+  /** Where the member is now, until the leader has recorded it. */
+  readonly movedTo?: string;
   readonly voter: boolean;
   readonly answers: boolean;
   /** The member cannot write its log, so it does not count towards a write's majority. */

@@ -19,6 +19,7 @@ export interface OwnIdentityDeps {
   readonly backend: ReplicationAccess;
   readonly trust: CaServer;
   readonly check: MemberCheck;
+  readonly hint: (addresses: readonly string[]) => void;
   /** From `listUnappliedTrusts`, at the start. */
   readonly unapplied: readonly ClusterTrust[];
   /** Sets the identity for links to other nodes, which may be self-issued. */
@@ -34,7 +35,7 @@ export interface OwnIdentity {
     readonly isSelfIssued: boolean;
     readonly refused: ReadonlyMap<string, ShownExpiry>;
   };
-  /** Serves `POST /swarm/join`, for a manager that cannot renew itself. */
+  /** Serves `POST /swarm/join`: address hints, or a certificate that this manager cannot renew. */
   rejoin(body: Buffer): Promise<Reply>;
 }
 
@@ -66,7 +67,7 @@ export function followOwnIdentity(deps: OwnIdentityDeps): OwnIdentity {
   // Later, so that the manager has applied its log.
   clock.after(0, () => renewal.start());
   const rejoined = (identity: NodeIdentity): void => renewal.setStored(identity);
-  const node = { directory, config, log, wall: () => clock.wall(), rejoined };
+  const node = { directory, config, log, wall: () => clock.wall(), rejoined, hint: deps.hint };
   return {
     report: () => ({
       own: renewal.stored,

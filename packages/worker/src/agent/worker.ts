@@ -14,6 +14,7 @@ import { MACHINE_FAULTS_MAX, type MachineFault } from "@skein/common/model/machi
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import { isTerminal } from "@skein/common/model/task-state";
+import { ManagerSearch } from "@skein/common/trust/manager-search";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import { EchoReceiver } from "../dataplane/echo-receiver.ts";
@@ -22,6 +23,7 @@ import type {
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../dataplane/protocol.ts";
+import { isDroppedManager } from "../discovery/dropped-manager.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
 import type { PathDirectory } from "../discovery/path-peers.ts";
 import type { AdoptedTask, EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
@@ -129,6 +131,9 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   readonly #restarts: RestartHost;
   readonly #gate: PeerGate;
   readonly #gossip: GossipHost;
+  readonly search: ManagerSearch;
+  /** Where the search has found managers. The next dials go there, whatever the agent chose. */
+  readonly #found = new Set<string>();
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
   readonly #watchers = new Set<(taskId: TaskId) => void>();
@@ -205,6 +210,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       hosts: (hosts) => deps.dataPlane.post({ kind: "hosts", hosts }),
       isConnected: () => this.#agent.info().connected,
     });
+    this.search = this.#createSearch();
     this.tailer = new LogTailer({ disk, clock, log });
     const wall = (): number => clock.wall();
     this.#logs = new LogServer({ disk, clock, log, metrics, wall, tailer: this.tailer });
@@ -309,6 +315,12 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     return this.#gossip.status();
   }
 
+  /** The user's first address is dialled even if the members table has no manager for it. */
+  hint(addresses: readonly string[]): void {
+    this.search.hint(addresses);
+    if (addresses[0] !== undefined) this.#found.add(addresses[0]);
+  }
+
   /** Starts a new session, as a new certificate requires. */
   reconnect(): void {
     this.#driver.submit({ kind: "reconnect" });
@@ -344,6 +356,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#volumeJobs?.close();
     this.#gate.close();
     this.#gossip.close();
+    this.search.close();
     this.tailer.close();
     this.#logs.close();
     this.#links.closeAll("worker is shutting down");
@@ -460,8 +473,27 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
 
   #dial(effect: Extract<AgentEffect, { readonly kind: "dial" }>): void {
     const { link, address, handshakeTimeoutMs } = effect;
-    if (this.#heldDial !== undefined) this.#heldDial = () => this.#dial(effect);
-    else this.#links.dial(link, this.#gossip.moves.resolve(address), handshakeTimeoutMs);
+    if (this.#heldDial !== undefined) {
+      this.#heldDial = () => this.#dial(effect);
+      return;
+    }
+    const [target = address] = this.#found;
+    this.#found.delete(target);
+    this.#links.dial(link, target, handshakeTimeoutMs);
+  }
+
+  #createSearch(): ManagerSearch {
+    const managers = (): readonly string[] => this.#agent.info().managers;
+    return new ManagerSearch({
+      ...this.#deps,
+      spreads: false,
+      hasLeader: () => this.#hasLeft || this.#agent.info().connected,
+      managers,
+      nodes: () => [...this.#gossip.members.values()].map(({ address }) => address),
+      found: (node, address) => {
+        if (!isDroppedManager(node, this.#gossip.members, managers())) this.#found.add(address);
+      },
+    });
   }
 
   #learnFromManager(message: ManagerTable): void {
@@ -474,6 +506,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     if (input.kind === "received" && input.message.kind === "welcome") {
       this.#firstIndex ??= input.message.index;
       this.#gate.sessionBegan();
+      this.#found.clear();
     }
     if (input.kind === "received" && input.message.kind === "file")
       this.#restarts.keep([input.message]);
@@ -503,6 +536,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#driver.submit({ kind: "restore", ...contents, found: withVolumes });
     this.#restarts.prune();
     this.#gossip.start();
+    this.search.start();
     const running = new Set(found.flatMap((one) => (one.state === "running" ? one.taskId : [])));
     this.#gate.start(contents.records.filter(({ assignment }) => running.has(assignment.taskId)));
   }
@@ -512,7 +546,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     const address = `${getListenHost(config)}:${config.controlPort}`;
     const accept = {
       "/logs": this.#logs.accept,
-      "/ping": () => new EchoReceiver(),
+      "/ping": this.search.withHints(() => new EchoReceiver()),
       "/gossip": this.#gossip.accept,
       ...extraPaths,
     };

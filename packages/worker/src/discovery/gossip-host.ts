@@ -98,7 +98,8 @@ export class GossipHost {
   readonly #endpoints = new EndpointPublisher();
   readonly #ends: TaskEndWatcher | undefined;
   readonly gossip: Gossip;
-  readonly moves = new ManagerAddressTracker();
+  /** The newest members table, by node id. */
+  members: ReadonlyMap<string, MemberInfo> = new Map();
   readonly #driver: StateMachineDriver<GossipInput, GossipEffect>;
   readonly #startedAt: Instant;
   #leaderIndex = 0;
@@ -292,7 +293,7 @@ export class GossipHost {
       const info = decodeMemberInfo(value);
       if (info !== undefined) members.set(id, info);
     }
-    this.moves.update(members);
+    this.members = members;
     const index = this.gossip.inspect().spaces.version(MEMBERS_NAMESPACE)[2];
     this.#deps.membersListed?.(members, index === this.#cachedMembersIndex);
     this.#listener.hosts([...members.values()].map(({ address }) => parseNodeHost(address)));
@@ -314,36 +315,6 @@ export class GossipHost {
       };
     });
     return { owners };
-  }
-}
-
-/**
- * Tracks managers' address changes through gossip. When the only manager gets a new address, no
- * worker has a session to learn it from. But the manager's node still dials its gossip neighbours.
- */
-class ManagerAddressTracker {
-  /** Each manager's host by node id, and the host it had before. */
-  #hosts = new Map<string, { readonly now: string; readonly before: string | undefined }>();
-
-  /** Takes all members by node id. */
-  update(members: ReadonlyMap<string, MemberInfo>): void {
-    const managers = [...members].filter(([, { role }]) => role === "manager");
-    this.#hosts = new Map(
-      managers.map(([id, { address }]) => {
-        const known = this.#hosts.get(id);
-        const now = parseNodeHost(address);
-        return [id, known?.now === now ? known : { now, before: known?.now }];
-      }),
-    );
-  }
-
-  /** The address to dial for a manager that was known at `address`. */
-  resolve(address: string): string {
-    const host = parseNodeHost(address);
-    const hosts = [...this.#hosts.values()];
-    if (hosts.some(({ now }) => now === host)) return address;
-    const moved = hosts.find(({ before }) => before === host);
-    return moved === undefined ? address : `${moved.now}${address.slice(host.length)}`;
   }
 }
 

@@ -54,13 +54,17 @@ export function watchExpiry(
     setTimeout(poll, msUntilNextTick(VALIDITY_CHECK_MS)).unref();
   };
   void poll();
+  const hint = (addresses: readonly string[]): void => worker.hint(addresses);
   return {
     problems: () => {
       const { identity } = renewer;
       return findOwnExpiryProblems({ ...config, role: identity.role }, identity, wall());
     },
     rejoin: (body) =>
-      serveRejoin({ directory, config, identity: renewer.identity, wall, log, rejoined }, body),
+      serveRejoin(
+        { directory, config, identity: renewer.identity, wall, log, rejoined, hint },
+        body,
+      ),
     close: () => {
       isClosed = true;
       watcher.close();

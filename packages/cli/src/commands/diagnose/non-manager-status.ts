@@ -15,9 +15,12 @@ export function formatNonManagerStatus(status: NonManagerStatusResponse): string
   const { node, connected, managers, running } = status;
   const role = node.role === "worker" ? "a worker" : "a node without a manager process";
   const contact = connected ? "in contact with the leader" : "not in contact with a leader";
+  const hint =
+    "\nIf the managers have new addresses, run with one of them: skein swarm join ADDRESS";
   return (
     `${escapeLine(`${node.name} (${node.address})`)} is ${role}, ${contact}, ` +
     `and runs ${plural(running, "task")}.\n` +
-    `Run this command on a manager to see the cluster: ${managers.join(", ")}`
+    `Run this command on a manager to see the cluster: ${managers.join(", ")}` +
+    (connected ? "" : hint)
   );
 }

@@ -59,10 +59,10 @@ export function toMembershipBody(flags: MembershipFlags): object {
 
 export async function requestJoin(
   api: ApiClient,
-  remote: string,
+  remote: string | readonly string[],
   flags: MembershipFlags,
 ): Promise<void> {
-  const body = { ...toMembershipBody(flags), RemoteAddrs: [remote], JoinToken: flags.token };
+  const body = { ...toMembershipBody(flags), RemoteAddrs: [remote].flat(), JoinToken: flags.token };
   await callApi(
     api,
     { method: "POST", path: "/swarm/join", body, timeoutMs: JOIN_TIMEOUT_MS, warn: printNotice },

@@ -135,13 +135,16 @@ function addInitAndJoin(swarm: SkeinCommand): void {
     .hook("preAction", warnOfIgnoredOptions)
     .run(init);
   swarm
-    .subcommand("join <host:port>", "Join a cluster as a worker or manager")
-    .requiredOption("--token <token>", "Join token from skein swarm join-token")
+    .subcommand("join <host:port...>", "Join a cluster, or find its nodes at new addresses")
+    .option("--token <token>", "Join token from skein swarm join-token. A member needs none")
     .option(...ADVERTISE_ADDR)
     .option(...LISTEN_ADDR)
     .addOption(availability)
     .addOption(apiPort)
-    .examples("skein swarm join --token SWMTKN-1-… 10.0.0.1:2377")
+    .examples(
+      "skein swarm join --token SWMTKN-1-… 10.0.0.1:2377",
+      "skein swarm join 10.0.7.2 10.0.7.3",
+    )
     .run(joinSwarm);
   swarm
     .subcommand("join-token <role>", "Show or rotate a join token")
@@ -252,15 +255,30 @@ async function suggestKernelPlane(api: ApiClient): Promise<void> {
   );
 }
 
-async function joinSwarm(address: string, flags: JoinFlags): Promise<void> {
+async function joinSwarm(addresses: readonly string[], flags: JoinFlags): Promise<void> {
   const what = "join the cluster";
-  const remote = orFail(parseManagerAddress(address), what);
+  const remotes = addresses.map((address) => orFail(parseManagerAddress(address), what));
   const { token = "", advertiseAddr } = flags;
+  if (token === "") return sendAddressHints(remotes, flags);
   const advertise = advertiseAddr === undefined ? [] : ["--advertise-addr", advertiseAddr];
-  const line = ["skein", "join", "--token", token, ...advertise, remote].map(shellQuote).join(" ");
+  const line = ["skein", "join", "--token", token, ...advertise, ...remotes.slice(0, 1)]
+    .map(shellQuote)
+    .join(" ");
   const api = await connectOwnNode(flags, what, line);
-  await requestJoin(api, remote, flags);
+  await requestJoin(api, remotes, flags);
   await reportJoined(api, flags);
+}
+
+async function sendAddressHints(remotes: readonly string[], flags: JoinFlags): Promise<void> {
+  const what = "join the cluster";
+  const api = await connectAnyNode(flags, what);
+  if ((await callRoute(api, "GET /info", what)).Swarm.NodeID === "") {
+    const remedy = "To get one, run on a manager: skein swarm join-token worker";
+    throw new CommandError(`Cannot ${what}: a new node needs --token\n${remedy}`);
+  }
+  await requestJoin(api, remotes, flags);
+  if (flags.json === true) printJson({ addresses: remotes });
+  else print(`This node looks for its cluster at ${remotes.join(", ")}.\nRun: skein status`);
 }
 
 async function joinToken(role: string, flags: TokenFlags): Promise<void> {

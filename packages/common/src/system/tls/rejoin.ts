@@ -1,4 +1,7 @@
-/** `swarm join` on a node whose certificate has expired. The node keeps its id and its key. */
+/**
+ * `swarm join` on a node that is in a cluster. With a token, it replaces an expired certificate, and
+ * the node keeps its id and its key. Without one, it gives the node addresses to try.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { withManagerPort } from "../../host-port.ts";
@@ -9,6 +12,7 @@ import { listCertifiedAddresses } from "../../model/node-config.ts";
 import { fail, type Result } from "../../result.ts";
 import { decodeWith } from "../../schema.ts";
 import { describeInvalidPeriod, isValidAt } from "../../trust/expiry.ts";
+import { ADDRESS_HINTS_MAX } from "../../trust/manager-search.ts";
 import type { IssuedCertificate, RejoinRequest } from "../../wire/ca-messages.ts";
 import { storeKeyFromJson } from "../crypto/store-key.ts";
 import { writeStoreKey } from "../crypto/store-key-file.ts";
@@ -22,7 +26,7 @@ const REJOIN_RETRY_MS = 5000;
 const REJOIN_PAUSE_MS = 250;
 
 const joinSchema = v.object({
-  RemoteAddrs: v.nullish(v.pipe(v.array(v.string()), v.maxLength(16)), []),
+  RemoteAddrs: v.nullish(v.pipe(v.array(v.string()), v.maxLength(ADDRESS_HINTS_MAX)), []),
   JoinToken: v.nullish(v.string(), ""),
 });
 
@@ -33,6 +37,7 @@ export interface RejoinDeps {
   readonly identity: NodeIdentity;
   readonly wall: () => number;
   readonly log: Log;
+  readonly hint: (addresses: readonly string[]) => void;
   /** Called once the new certificate is on disk. The response waits for it. */
   readonly rejoined: (identity: NodeIdentity, managers: readonly string[]) => Promise<void> | void;
 }
@@ -40,7 +45,6 @@ export interface RejoinDeps {
 /** Serves `POST /swarm/join` on a node that is in a cluster already. */
 export async function serveRejoin(deps: RejoinDeps, body: Buffer): Promise<Reply> {
   const { directory, config, identity, wall, log } = deps;
-  if (isValidAt(identity, wall())) return ALREADY_IN_SWARM_REPLY;
   const fields = decodeWith(joinSchema, tryParseJson(body.toString("utf8")));
   if (!fields.ok) return errorReply(400, "bad-request", fields.error.reason);
   const remotes = fields.value.RemoteAddrs.map(withManagerPort);
@@ -48,6 +52,11 @@ export async function serveRejoin(deps: RejoinDeps, body: Buffer): Promise<Reply
     token: fields.value.JoinToken.trim(),
     addresses: listCertifiedAddresses(config),
   };
+  if (isValidAt(identity, wall())) {
+    if (request.token !== "" || remotes.length === 0) return ALREADY_IN_SWARM_REPLY;
+    deps.hint(remotes);
+    return empty();
+  }
   const issued = await askManagers(identity, remotes, request);
   if (!issued.ok) return errorReply(400, "bad-request", issued.error.message);
   const renewed = installCertificate(directory, identity, issued.value, wall());

@@ -117,10 +117,12 @@ function listMembers(config: NodeConfig, manager: Manager): readonly RaftMemberI
     const isOwn = member.nodeId === config.nodeId;
     const answers = isOwn || (raft.leading === undefined ? linked.includes(id) : inContact);
     const address = toDialledAddress(config, member.address);
+    const movedTo = manager.addressOf(id) ?? member.address;
     const base = {
       raftId: key,
       nodeId: member.nodeId,
       address,
+      ...(movedTo !== member.address && { movedTo }),
       voter: voters.includes(id),
       answers,
     };

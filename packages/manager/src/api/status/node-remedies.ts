@@ -39,6 +39,15 @@ export function suggestStart(view: ClusterView, nodes: readonly Node[], addresse
   return isDown ? { remedy } : { remedy, nodesToStart: names };
 }
 
+/** Managers spread a hint, so one command is enough. It discards nothing, unlike a forced cluster. */
+export function suggestHint(manager: string): string {
+  return (
+    'if a majority is permanently lost, see "Recover from a lost quorum" in the manual; ' +
+    `if their addresses have changed, run on ${manager}, with the new addresses of all other ` +
+    "nodes: skein swarm join ADDRESS..."
+  );
+}
+
 /** Chooses the manager with the newest log, and the first by name among equals. */
 export function suggestForce(view: ClusterView, logs?: readonly ManagerLog[]) {
   const [first] = listNewestLogs(logs)

@@ -1,6 +1,8 @@
 /** Finds the cluster's problems. Each names the object, what is wrong and the remedy. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { parseHost } from "@skein/common/host-port";
+import { nodeId } from "@skein/common/ids";
 import {
   DISK_CHECK,
   EVICTION_CHECK,
@@ -33,7 +35,7 @@ import { findDeploymentProblems } from "./deployment-problems.ts";
 import { findLabelProblems } from "./label-problems.ts";
 import { findLimitProblems } from "./limit-problems.ts";
 import { findMachineMajorityProblems } from "./machine-majority.ts";
-import { type Advice, suggestForce, suggestStart } from "./node-remedies.ts";
+import { type Advice, suggestForce, suggestHint, suggestStart } from "./node-remedies.ts";
 import { findPastFailures } from "./past-failures.ts";
 import { findRehearsalProblems, listHeldServices } from "./rehearsal-problems.ts";
 import { findRequestProblems } from "./request-problems.ts";
@@ -163,17 +165,23 @@ function quorumProblems(
   if (raft.leader === undefined) {
     const advice = suggestRecovery(unreachable, input);
     const start = names === "" ? "start the managers that are down" : advice.remedy;
-    const missing = missingMembers(nodes, raft);
+    const missing = missingMembers(input.view, raft);
+    const moved = (raft.members ?? []).filter(({ movedTo }) => movedTo !== undefined);
+    const details = missing + describeMoves(input.view, moved);
     if (contact >= majority) {
-      const problem = `no leader: ${contact} of ${voters} managers are electing one${missing}`;
+      const problem = `no leader: ${contact} of ${voters} managers are electing one${details}`;
       const next = names === "" ? "skein doctor" : start;
       const remedy = `if it takes more than a few seconds: ${next}`;
       return [{ ...aboutCluster("no-majority"), problem, ...advice, remedy }];
     }
     const needed = `${majority} of ${voters} managers`;
     const problem = `no leader: changes are rejected until ${needed} are reachable`;
-    const found = { ...aboutCluster("no-majority"), problem: `${problem}${missing}`, ...advice };
+    const found = { ...aboutCluster("no-majority"), problem: `${problem}${details}`, ...advice };
     if (missing === "") return [{ ...found, remedy: start }];
+    // The others find a manager that has stayed. One that has moved may be lost to them.
+    const mover = moved.find(({ answers }) => answers);
+    if (mover)
+      return [{ ...found, remedy: `${start}; ${suggestHint(memberName(input.view, mover))}` }];
     const { step, ...force } = suggestForce(input.view, raft.logs);
     return [{ ...found, ...force, remedy: `${start}; if a majority is permanently lost, ${step}` }];
   }
@@ -209,15 +217,27 @@ function findMember(node: Node, raft: RaftSummary): RaftMemberInfo | undefined {
 }
 
 /** Lists the voters that do not respond: "; missing: manager-2 (127.0.1.2:2377) for 12 s, …" */
-function missingMembers(nodes: readonly Node[], raft: RaftSummary): string {
+function missingMembers(view: ClusterView, raft: RaftSummary): string {
   const missing = (raft.members ?? []).filter((member) => member.voter && !member.answers);
   if (missing.length === 0) return "";
-  const shown = missing.map(({ nodeId, address, silentMs }) => {
-    const node = nodes.find((row) => row.id === nodeId);
+  const shown = missing.map((member) => {
+    const { address, silentMs } = member;
     const since = silentMs === undefined ? "" : ` for ${Math.round(silentMs / 1000)} s`;
-    return `${node === undefined ? nodeId : nodeName(node)} (${address})${since}`;
+    return `${memberName(view, member)} (${address})${since}`;
   });
   return `; missing: ${shown.join(", ")}`;
+}
+
+/** "; 10.0.0.2 is now s3", for each member. */
+function describeMoves(view: ClusterView, moved: readonly RaftMemberInfo[]): string {
+  return moved
+    .map((member) => `; ${parseHost(member.movedTo ?? "")} is now ${memberName(view, member)}`)
+    .join("");
+}
+
+function memberName(view: ClusterView, member: RaftMemberInfo): string {
+  const node = view.nodes.get(nodeId(member.nodeId));
+  return node === undefined ? member.nodeId : nodeName(node);
 }
 
 function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly ClusterProblem[] {
