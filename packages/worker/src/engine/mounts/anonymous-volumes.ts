@@ -1,9 +1,11 @@
 /** The anonymous volumes in a task's directory, and whether they hold data. */
+
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { type AnonymousCopy, isLossAccepted } from "@skein/common/model/anonymous-copy";
 import { decodeJson } from "@skein/common/schema";
+import { isAhead } from "@skein/common/time";
 import * as v from "valibot";
 import { ociMountsSchema, PROGRAM_PID_FILE } from "../container/container.ts";
 import { CONTAINER_DIRECTORY } from "../task-files.ts";
@@ -70,7 +72,9 @@ export async function containsData(
       onFile?.(path);
       const file = await fs.lstat(path);
       const isNew = file.mtimeMs >= createdAt || file.birthtimeMs >= filledAt;
-      if (file.isFile() && file.size > 0 && isNew) return true;
+      // No file has changed before its volume existed, unless the clock went back.
+      const isInDoubt = isAhead(createdAt, file.ctimeMs, 0);
+      if (file.isFile() && file.size > 0 && (isNew || isInDoubt)) return true;
       if (file.isDirectory() && (await search(path))) return true;
     }
     return false;

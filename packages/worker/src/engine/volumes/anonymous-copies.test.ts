@@ -6,7 +6,7 @@ import { silentLog } from "@skein/common/io/log";
 import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { ANONYMOUS_COPIES_MAX, ANONYMOUS_RETENTION_MS } from "../../limits.ts";
-import { locateAnonymousVolume } from "../mounts/anonymous-volumes.ts";
+import { containsData, locateAnonymousVolume } from "../mounts/anonymous-volumes.ts";
 import { TaskFiles } from "../task-files.ts";
 import { ANONYMOUS, AnonymousCopies } from "./anonymous-copies.ts";
 import { VolumeStore } from "./store.ts";
@@ -62,6 +62,27 @@ describe("retired copies of anonymous volumes", () => {
       [],
       [],
     ]);
+  });
+
+  it("are kept if the clock was ahead when the volume was created", async () => {
+    const { volume } = createTask();
+    const { stat } = fs.promises;
+    const birthtimeMs = Date.now() + 86_400_000;
+    fs.utimesSync(join(volume, "row"), 0, 0);
+    expect(await containsData(volume, birthtimeMs)).to.equal(false);
+    // No call sets a directory's birth time.
+    Object.assign(fs.promises, { stat: async () => ({ birthtimeMs }) });
+    const found = containsData(volume, birthtimeMs);
+    Object.assign(fs.promises, { stat });
+    expect(await found).to.equal(true);
+  });
+
+  it("do not expire at a start with the clock ahead", async () => {
+    await createTask().remove();
+    const { now } = Date;
+    Date.now = () => now() + 2 * ANONYMOUS_RETENTION_MS;
+    await restart().finally(() => (Date.now = now));
+    expect(readRows()).to.deep.equal(["42"]);
   });
 
   it("are reported for a day after their eviction", async () => {

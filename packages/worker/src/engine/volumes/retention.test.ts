@@ -25,6 +25,11 @@ describe("the retention of anonymous volumes", () => {
     "a longer run between crash loops": [...crashes, { id: "data", ranMs: 5000 }, ...crashes],
     "the largest between deploys": [...deploys, { id: "data", bytes: 2e6 }, ...deploys],
     "one that is too large to measure": [...deploys, { id: "data", bytes: -1 }, ...deploys],
+    "one that began under a clock that was ahead": [
+      ...deploys,
+      { id: "data", ranMs: -1 },
+      ...deploys,
+    ],
     "the newest": [...deploys, { id: "data" }],
   };
   for (const [name, ends] of Object.entries(cases)) {

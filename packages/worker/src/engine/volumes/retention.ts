@@ -16,8 +16,9 @@ export function selectSurplusCopy(
     .sort((a, b) => a.retiredAt - b.retiredAt);
   if (earlier.length < ANONYMOUS_COPIES_MAX) return undefined;
 
-  const size = ({ bytes }: AnonymousCopy) => (bytes < 0 ? Number.MAX_VALUE : bytes);
+  // A negative size is unknown, and so is a negative duration: the clock was ahead.
+  const orMax = (value: number) => (value < 0 ? Number.MAX_VALUE : value);
   const [_oldest, ...later] = earlier;
-  const [_largest, ...smaller] = later.sort((a, b) => size(b) - size(a));
-  return smaller.sort((a, b) => b.ranMs - a.ranMs).at(-1);
+  const [_largest, ...smaller] = later.sort((a, b) => orMax(b.bytes) - orMax(a.bytes));
+  return smaller.sort((a, b) => orMax(b.ranMs) - orMax(a.ranMs)).at(-1);
 }
