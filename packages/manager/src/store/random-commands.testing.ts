@@ -249,10 +249,12 @@ const MAKERS: readonly Maker[] = [
 
 function runJob(view: ClusterView, { a, b, flag }: Draw): Command {
   const scheduled = view.services.list().filter(({ spec: { mode } }) => mode.kind.endsWith("job"));
+  const jumps = hasFeature(view.cluster, "wrongClocks");
   return {
     kind: "run-job",
     serviceId: scheduled[a % Math.max(1, scheduled.length)]?.id ?? service(a),
-    scheduledFor: 1_000_300 + b * 40,
+    scheduledFor: jumps ? (1 + b) * 3_600_000 : 1_000_300 + b * 40,
+    ...(jumps && a % 3 === 0 && { isSetBack: true }),
     ...(flag ? { skipped: "missed" } : {}),
   };
 }
