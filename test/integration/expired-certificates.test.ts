@@ -174,7 +174,7 @@ describe("expired certificates", function () {
 
     beforeEach(() => mkdirSync(join(directory, "identity")));
 
-    it("is replaced without a token, and returns if it was the present clocks that erred", async () => {
+    it("is replaced without a token, and returns if the present clocks were behind", async () => {
       const early = await issue("n1", -200);
       expect(await dial(open(early), address)).not.to.equal(undefined);
       const next = await replace(early);

@@ -378,7 +378,7 @@ describe("off-site jobs", function () {
   }
 
   function testRetention(): void {
-    it("restore the last snapshot, and keep an earlier one from a clock that was ahead", async () => {
+    it("restore the last snapshot, and keep one that is dated a year ahead", async () => {
       node.takenAt = Date.now() + 365 * 24 * HOUR;
       await node.backUp({ standbyId: "s" });
       for (const [hours, text] of [

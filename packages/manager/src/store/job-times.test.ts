@@ -58,7 +58,7 @@ const nights = (first: number, count: number): readonly number[] =>
   Array.from({ length: count }, (_, at) => (first + at) * DAY + 3 * HOUR);
 
 describe("a job whose leader's clock was ahead", () => {
-  it("runs at its next time, and not again when the clock gets there (J1)", () => {
+  it("runs at its next time, and not again when the clock gets there (O1)", () => {
     const job = new Job("* * * * *");
     expect(job.visit(MINUTE, YEAR, YEAR + MINUTE)).to.have.length(3);
     expect(job.visit(MINUTE + 40_000)).to.deep.equal([]);
@@ -112,7 +112,7 @@ describe("a job whose leader boots with its clock behind", () => {
     ["days", 4 * DAY + 2 * HOUR],
     ["decades", -START],
   ] as const) {
-    it(`repeats no run at ${name}, neither then nor after the correction (J1)`, () => {
+    it(`repeats no run at ${name}, neither then nor after the correction (O1)`, () => {
       const job = new Job(NIGHTLY);
       job.visit(...nights(0, 10), 9 * DAY + 14 * HOUR);
       expect(job.visit(behind, behind + HOUR, behind + 3 * HOUR)).to.deep.equal([]);
@@ -128,7 +128,7 @@ describe("a job whose leader boots with its clock behind", () => {
 });
 
 describe("a job under any clock", () => {
-  it("runs no time twice, and runs at the time that it announces (J1)", () => {
+  it("runs no time twice, and runs at the time that it announces (O1)", () => {
     const time = fc.integer({ min: -100, max: 100 }).map((step) => step * 20 * MINUTE);
     const cron = fc.constantFrom("* * * * *", "@hourly", "0 */6 * * *");
     fc.assert(

@@ -4,7 +4,7 @@
  * while one that is behind shows times that were handled. So a job remembers its gaps.
  *
  * Invariants:
- *   J1. The time of a run is in no gap and not after `scheduledFor`, so it never opens again.
+ *   O1. The time of a run is in no gap and not after `scheduledFor`, so it never opens again.
  */
 import { type CronSchedule, nextCronTime, parseCron } from "@skein/common/cron";
 import type { JobStatus, Service } from "@skein/common/model/service";
@@ -58,7 +58,7 @@ export function passJobTime(
   const used = all.filter(({ from, to }) => from <= time && time <= to);
   const parts = used.flatMap(({ from, to }) => [
     { from: time + 1, to },
-    ...(isAhead(time, from) ? [{ from, to: hasRun ? time - 1 : time }] : []), // J1
+    ...(isAhead(time, from) ? [{ from, to: hasRun ? time - 1 : time }] : []), // O1
   ]);
   const gaps = [...parts, ...all.filter((gap) => !used.includes(gap))]
     .filter(({ from, to }) => times.ok && (nextCronTime(times.value, from - 1) ?? Infinity) <= to)

@@ -1,6 +1,6 @@
 /**
  * Replaces a worker's certificate that is not valid yet, because its issuer's clock was ahead. All
- * clocks may be behind now instead. So the old one is kept, and returns if the new one expires first.
+ * clocks may be behind now instead. So the old one is kept, and returns if only it is valid.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
