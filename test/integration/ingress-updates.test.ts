@@ -149,7 +149,8 @@ describe("ingress during an update", function () {
         ingress: { ...DEFAULT_INGRESS, ...options },
         ...change,
       });
-    const probe = (change: object = {}) => node(0).probe({ taskId: task.id, port, ...change });
+    const ask = (change: object = {}) => node(0).probe({ taskId: task.id, port, ...change });
+    const probe = async (change?: object) => (await ask(change))?.outcome;
 
     it("is judged by the head of its response, and counted nowhere", async () => {
       await offer();
@@ -157,7 +158,7 @@ describe("ingress during an update", function () {
       for (const [status, outcome] of Object.entries(outcomes)) {
         answer = (_, response) => {
           response.writeProcessing();
-          response.writeHead(Number(status), { location: "/next" }).write("no end");
+          response.writeHead(Number(status), { location: "//other.example/" }).write("no end");
         };
         expect(await probe()).to.equal(outcome);
       }
@@ -169,6 +170,34 @@ describe("ingress during an update", function () {
       expect(await probe()).to.equal("failed");
       expect(await node(0).readEntries()).to.deep.equal([]);
       expect(await read(task)).to.equal(undefined);
+    });
+
+    it("follows redirects within its host", async () => {
+      await offer();
+      for (const [status, page] of [
+        [200, "answered"],
+        [500, "failed"],
+        [404, "missing"],
+      ] as const) {
+        answer = ({ url }, response) =>
+          response.writeHead(url === "/" ? 302 : status, { location: "/next" }).end();
+        expect(await ask()).to.deep.equal({ outcome: "answered", page });
+      }
+      expect(seen.join(" ")).to.equal("/ /next / /next / /next");
+    });
+
+    it("shares the pages that have succeeded with the visitors, whose refusals count", async () => {
+      await offer();
+      answer = (_, response) => response.end();
+      await send("GET /");
+      answer = (_, response) => response.writeHead(403).end();
+      for (const request of ["GET /", "GET /scanned"]) await send(request);
+      expect(await ask()).to.deep.equal({ outcome: "unknown", page: "denied" });
+
+      // The ingress itself refuses this request.
+      await offer({ protocol: "http", path: "/api" });
+      await send("GET /");
+      expect(await read(task)).to.include({ answered: 1, denied: 1, missing: 0 });
     });
 
     it("has the host of the last successful visitor, or else the node's address", async () => {

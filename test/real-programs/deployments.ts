@@ -20,9 +20,15 @@ const TRAFFIC_MS = 10_000;
 const OUTAGE_MS_MIN = 1000;
 const FIRST_PORT = 8100;
 
+const METRICS = 'import socket; metrics = socket.create_server(("0.0.0.0", 9090))';
+
+/** A file below `code`, a text in it, and the replacement. */
+type Edits = readonly (readonly [string, string, string])[];
+
 interface Deployment {
-  /** A file below `code`, a text in it, and the replacement. */
-  readonly edits: readonly (readonly [string, string, string])[];
+  /** These are made before the first version is deployed. */
+  readonly firstEdits?: Edits;
+  readonly edits: Edits;
   /** It runs in the shapes that migrate. */
   readonly migration?: string;
   readonly exitCode: 0 | 1;
@@ -47,6 +53,17 @@ const DEPLOYMENTS = {
     exitCode: 0,
     serves: 2,
   },
+  "metrics port, then slow start": {
+    firstEdits: [["gunicorn.conf.py", "bind", `${METRICS}\nbind`]],
+    edits: [["gunicorn.conf.py", "\nbind", "\nimport time; time.sleep(45); bind"]],
+    exitCode: 0,
+    serves: 2,
+  },
+  "404 for everything": {
+    edits: [["shop/urls.py", 'path("", index)', 'path("shop", index)']],
+    exitCode: 1,
+    serves: 1,
+  },
   "wrong port": { edits: [["gunicorn.conf.py", "8000", "8001"]], exitCode: 1, serves: 1 },
   "write, then crash": {
     edits: [["shop/wsgi.py", "import os", 'open("/uploads/photo", "w"); import missing_module']],
@@ -68,8 +85,14 @@ type DeploymentName = keyof typeof DEPLOYMENTS;
 
 const COMMON = ["good", "crash at import", "500 for everything"] as const;
 const SHAPES: Readonly<Record<string, readonly DeploymentName[]>> = {
-  plain: COMMON,
-  "own-proxy": [...COMMON, "slow start", "wrong port"],
+  plain: [...COMMON, "metrics port, then slow start"],
+  "own-proxy": [
+    ...COMMON,
+    "slow start",
+    "metrics port, then slow start",
+    "404 for everything",
+    "wrong port",
+  ],
   "uploads-volume": [...COMMON, "write, then crash"],
   "migration-at-start": COMMON,
   "side-worker": [...COMMON, "migration, then worker crash"],
@@ -107,12 +130,13 @@ describe("deployments of Django with PostgreSQL, on one server", function () {
   const waitForSite = (site: Site) =>
     until(DEADLINE_MS, `${site.name} responds`, () => pause(200).then(() => visit(site)));
 
-  function checkOut(shape: string): Site {
+  function checkOut(shape: string, { firstEdits = [] }: Deployment): Site {
     const port = FIRST_PORT + sites++;
     const name = `shop${port}`;
     lab.checkOut("shapes", name);
     const env = `PORT=${port}\nCOMPOSE_FILE=compose.yml:${shape}.yml\n`;
     writeFiles(join(lab.laptop, name), { ".env": env });
+    for (const [file, from, to] of firstEdits) lab.edit(join(name, "code", file), from, to);
     return { name, url: `http://${lab.manager.address}:${port}/` };
   }
 
@@ -156,7 +180,7 @@ class Migration(migrations.Migration):
       const rows = new Map<DeploymentName, { site: Site; outcome?: Outcome }>();
 
       before("the deployments", async () => {
-        for (const name of names) rows.set(name, { site: checkOut(shape) });
+        for (const name of names) rows.set(name, { site: checkOut(shape, DEPLOYMENTS[name]) });
         await Promise.all([...rows.values()].map(({ site }) => deployFirstVersion(site, shape)));
         await Promise.all(
           [...rows].map(async ([name, row]) => {

@@ -6,6 +6,10 @@ export interface ProgramFault {
   readonly crashesAfterMs?: number;
   /** It answers with 503 for this long after it begins to listen. Only the simulator has this. */
   readonly warmsUpMs?: number;
+  /** It answers with 500 from this long after it began to listen. Only the simulator has this. */
+  readonly failsAfterMs?: number;
+  /** It answers every request with this status. Only the simulator has this. */
+  readonly refusesWith?: 401 | 403 | 404;
   /** It crashes because its heap is full. */
   readonly leaks?: true;
   readonly hasWrongPort?: true;

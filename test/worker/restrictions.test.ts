@@ -13,6 +13,7 @@ import { findIngressBypass } from "@skein/manager/api/engine/service-labels";
 import { port, serviceSpec } from "@skein/manager/store/testing";
 import { Balancer } from "@skein/worker/dataplane/balancer";
 import { parseRequestHeadText } from "@skein/worker/dataplane/http/http-head";
+import { ServedPages } from "@skein/worker/dataplane/http/served-pages";
 import { planSiteProbe } from "@skein/worker/dataplane/http/site-probe";
 import {
   type Admission,
@@ -94,7 +95,7 @@ function isProbed(labels: Labels): boolean {
     pid: 1,
     draining: false,
   };
-  const entries = { getLastGoodHost: () => undefined };
+  const entries = { getLastGoodHost: () => undefined, pages: new ServedPages() };
   const node = { address: CLIENT, task, routes: balancer.routes(), entries };
   return planSiteProbe({ taskId: task.taskId, port: 80 }, node) !== undefined;
 }

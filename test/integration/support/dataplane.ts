@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
+import type { EntryCounts, ProbeResult, SiteProbe } from "@skein/common/api/site";
 import { clusterId, type NodeId, nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import type { Network } from "@skein/common/io/network";
@@ -174,8 +174,8 @@ export class TestNode {
     return (await this.#ask({ kind: "read-entries", id: randomUUID() })).entries ?? [];
   }
 
-  async probe(probe: SiteProbe): Promise<ProbeOutcome | undefined> {
-    return (await this.#ask({ kind: "probe-site", id: randomUUID(), probe })).outcome;
+  async probe(probe: SiteProbe): Promise<ProbeResult | undefined> {
+    return (await this.#ask({ kind: "probe-site", id: randomUUID(), probe })).result;
   }
 
   #ask(query: SiteQuery): Promise<SiteAnswer> {

@@ -134,6 +134,14 @@ describe("a deployment on a simulated cluster", function () {
     });
   });
 
+  it("that answers everything with 404 is undone", () => {
+    forEachSeed(0, (seed) => {
+      const shop = new TwoVersionShop(seed, { web: { refusesWith: 404 } }, PRODUCTION);
+      expect(shop.deploy(2)).to.equal("failed");
+      expectUndone(shop);
+    });
+  });
+
   it("that is good succeeds through elections and reboots", () => {
     for (const row of IS_LONG ? [0, 1, 2, 3] : [0]) {
       forEachSeed(row, (seed) => {

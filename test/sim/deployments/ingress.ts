@@ -1,10 +1,11 @@
 /** A node's ingress for simulated requests, made of the real balancer and the real counters. */
-import type { EntryCounts } from "@skein/common/api/site";
+import type { EntryCounts, ProbeResult, SiteProbe } from "@skein/common/api/site";
 import type { TaskId } from "@skein/common/ids";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { Balancer } from "@skein/worker/dataplane/balancer";
 import { EntryEvidence } from "@skein/worker/dataplane/http/entry-evidence";
 import { isWarmingUp, RequestEvidence } from "@skein/worker/dataplane/http/request-evidence";
+import { judgeProbe, type ProbeResponse } from "@skein/worker/dataplane/http/site-probe";
 import type { SimClock } from "../sim-clock.ts";
 
 export const SHOP_HOST = "shop.example";
@@ -48,7 +49,7 @@ export class SimIngress {
     this.#routes = routes;
   }
 
-  /** Returns false if the request will fail, or finds no task. */
+  /** Returns false if the request will fail, is refused, or finds no task. */
   send(visit: Visit, tried = new Set<TaskId>()): boolean {
     const clock = this.#clock;
     const request = { method: "GET", host: visit.host ?? SHOP_HOST, target: visit.target };
@@ -77,15 +78,24 @@ export class SimIngress {
     clock.after(Math.min(response.afterMs, timeoutMs), () => {
       this.#balancer.count(task, true, -1);
       const [now, { status }] = [clock.now(), response];
-      if (isAnswered) this.#evidence.responded(now, watched, status);
-      else this.#evidence.clientLeft(now, watched);
-
-      if (atEntry === undefined) return;
-      if (isAnswered)
-        this.#entries.responded(now, atEntry, status, isWarmingUp(now, watched, status));
-      else this.#entries.clientLeft(now, atEntry);
+      if (!isAnswered) {
+        this.#evidence.clientLeft(now, watched);
+        if (atEntry) this.#entries.clientLeft(now, atEntry);
+        return;
+      }
+      const isEarly = isWarmingUp(now, watched, status);
+      const refusal = atEntry && this.#entries.responded(now, atEntry, status, isEarly);
+      this.#evidence.responded(now, watched, status, refusal);
     });
-    return isAnswered && response.status < 500;
+    return isAnswered && response.status < 400;
+  }
+
+  /** The probe has the host of the last visitor at this node, unless the service states one. */
+  judgeProbe({ port, host: stated }: SiteProbe, response: ProbeResponse): ProbeResult {
+    const route = this.#balancer.find(port, { host: stated ?? "", target: "/" });
+    const host = stated ?? (route && this.#entries.getLastGoodHost(route.key)) ?? "node";
+    const plan = { port, host, isHostStated: stated !== undefined };
+    return judgeProbe(this.#clock.now(), this.#entries.pages, plan, [response, response]);
   }
 
   readEntries(): EntryCounts[] {

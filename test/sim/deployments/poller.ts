@@ -1,5 +1,5 @@
 /** Stands in for api/shell/deployment-poller.ts, and for the nodes that it asks. */
-import type { ProbeOutcome } from "@skein/common/api/site";
+import type { ProbeResult } from "@skein/common/api/site";
 import { type TaskId, taskId } from "@skein/common/ids";
 import { SITE_PROBE_TIMEOUT_MS } from "@skein/common/limits";
 import type { Service } from "@skein/common/model/service";
@@ -15,13 +15,13 @@ import { DeploymentWatcher, needsWatcher } from "@skein/manager/leader/deploymen
 import { TRIAL_POLL_MS } from "@skein/manager/leader/orchestrator/trial-counter";
 import type { Command } from "@skein/manager/store/command";
 import type { ClusterView } from "@skein/manager/store/view";
-import { judgeProbeStatus } from "@skein/worker/dataplane/http/site-probe";
 import type { SimClock } from "../sim-clock.ts";
 import { repeat, type SimApp, type SimIngress } from "./ingress.ts";
 import { STACK } from "./stack.ts";
 
 const BASELINE_PROBE_MS_MAX = 2000;
 const VOLUME_CHECK_MS = 200;
+const UNKNOWN: ProbeResult = { outcome: "unknown" };
 
 export interface PolledCluster {
   readonly clock: SimClock;
@@ -54,10 +54,10 @@ export class SimPoller {
   measureSite(view: ClusterView): readonly SiteEntry[] {
     const counts = [...this.#cluster.listIngresses().values()].flatMap((it) => it.readEntries());
     return listSiteEntries(view, STACK, counts).map((entry) => {
-      const outcomes = planBaselineProbes(view, STACK, entry)
+      const results = planBaselineProbes(view, STACK, entry)
         .map((order) => this.#probe(order))
-        .map(({ outcome, afterMs }) => (afterMs < BASELINE_PROBE_MS_MAX ? outcome : "unknown"));
-      return addBaselineProbes(entry, outcomes);
+        .map(({ result, afterMs }) => (afterMs < BASELINE_PROBE_MS_MAX ? result : UNKNOWN));
+      return addBaselineProbes(view, entry, results);
     });
   }
 
@@ -78,8 +78,8 @@ export class SimPoller {
     });
 
     for (const order of probes) {
-      const { outcome, afterMs } = this.#probe(order);
-      cluster.clock.after(afterMs, () => order.done(outcome));
+      const { result, afterMs } = this.#probe(order);
+      cluster.clock.after(afterMs, () => order.done(result));
     }
     for (const { services, toCommand } of volumeChecks) {
       const areUntouched = services.map((row) => !cluster.hasWritten(row.service, row.index));
@@ -88,18 +88,18 @@ export class SimPoller {
     for (const command of commands) cluster.propose(command);
   }
 
-  #probe({ probe }: ProbeOrder): { readonly outcome: ProbeOutcome; readonly afterMs: number } {
+  #probe({ nodeId, probe }: ProbeOrder): {
+    readonly result: ProbeResult;
+    readonly afterMs: number;
+  } {
     const task = taskId(probe.taskId);
-    if (!this.#cluster.mayProbe(task)) return { outcome: "unknown", afterMs: 1 };
+    const node = this.#cluster.listIngresses().get(nodeId);
+    if (!node || !this.#cluster.mayProbe(task)) return { result: UNKNOWN, afterMs: 1 };
 
     this.probes += 1;
     const response = this.#cluster.respond(task, { client: "probe", target: "/" });
-    if (response === undefined) return { outcome: "failed", afterMs: 1 };
-    return response.afterMs < SITE_PROBE_TIMEOUT_MS
-      ? {
-          outcome: judgeProbeStatus(response.status, probe.host !== undefined),
-          afterMs: response.afterMs,
-        }
-      : { outcome: "failed", afterMs: SITE_PROBE_TIMEOUT_MS };
+    const afterMs = Math.min(response?.afterMs ?? 1, SITE_PROBE_TIMEOUT_MS);
+    const isAnswered = response !== undefined && afterMs < SITE_PROBE_TIMEOUT_MS;
+    return { result: node.judgeProbe(probe, isAnswered ? response : "failed"), afterMs };
   }
 }

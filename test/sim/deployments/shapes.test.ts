@@ -16,7 +16,7 @@ import {
 } from "./shapes.ts";
 import { SmallSite } from "./small-site.ts";
 
-interface Kind extends Pick<Scenario, "release" | "before" | "writes"> {
+interface Kind extends Pick<Scenario, "release" | "before" | "writes" | "metricsIn"> {
   readonly succeeds?: true;
 }
 
@@ -46,6 +46,13 @@ const KINDS: Readonly<Record<string, Kind>> = {
     before: { web: { onRequest: "error" } },
   },
   "writes to its volume and crashes": { release: { web: CRASH }, writes: true },
+  "answers everything with 404": { release: { web: { refusesWith: 404 } } },
+  "opens a metrics port, and listens after 70 s": {
+    release: { web: { listensAfterMs: 70_000 } },
+    metricsIn: [1, 2],
+    succeeds: true,
+  },
+  "drops its metrics port and fails": { release: { web: { onRequest: "error" } }, metricsIn: [1] },
 };
 const LEGACIES: readonly (Legacy | undefined)[] = [
   undefined,
@@ -120,7 +127,9 @@ function runRow(row: Row, update?: object) {
   // A quiet site's only visitor is forgotten by then.
   clock.runFor(row.hasTraffic || row.before ? 30_000 : 330_000);
 
+  const startedAt = clock.now();
   site.deploy(describeFile(row, 2, update));
+  const tookMs = clock.now() - startedAt;
   const { revisions } = site.stack;
   hasVisitors = false;
 
@@ -131,7 +140,7 @@ function runRow(row: Row, update?: object) {
     clock.runFor(MEASURE.pauseMs);
   }
   const uptime = answered / MEASURE.requests;
-  return { site, programs, revisions, uptime };
+  return { site, programs, revisions, uptime, tookMs };
 }
 
 /**
@@ -196,5 +205,80 @@ describe("a simulated deployment", function () {
       const faults = chosen.flatMap(checkRow);
       expect(faults).to.deep.equal([]);
     });
+  });
+});
+
+/** The shapes that differ in what Skein sees, with and without visitors. The gate runs two. */
+function listMainRows(kind: Kind): readonly Row[] {
+  return ["plain", "own proxy", "ours"]
+    .flatMap((shape) => listRows(shape, "is good"))
+    .filter(({ legacy, bootMs }) => legacy === undefined && bootMs === PACES[0]?.bootMs)
+    .filter(({ shape, hasTraffic }) => IS_LONG || (hasTraffic ? shape.proxy : shape.ours))
+    .map((row) => ({ ...row, ...kind }));
+}
+
+describe("a simulated deployment with a new login", () => {
+  const rows = listMainRows({ release: { web: { refusesWith: 401 } } });
+
+  it("fails without a rollback, keeps its old tasks, and goes on with `monitor: 0s`", () => {
+    for (const row of rows) {
+      const { site, revisions, uptime } = runRow(row);
+      expect(revisions.map(({ outcome }) => outcome).join(), row.name).to.equal("succeeded,failed");
+      expect(revisions[1]?.failure?.reason, row.name).to.include("got 401 or 403");
+      expect(uptime, row.name).to.equal(row.shape.ours ? 1 : 0);
+
+      site.deploy(describeFile(row, 2, { monitor: "0s" }));
+      site.clock.runFor(10_000);
+      expect(site.stack.revisions.at(-1)?.outcome, row.name).to.equal("succeeded");
+      expect(new Set(site.list("web").map(({ version }) => version))).to.deep.equal(new Set([2]));
+      expect(site.listStarts("web").join(), row.name).not.to.match(/2.*1/);
+    }
+  });
+
+  it("is not rolled back by `failure_action`, or for a worker that crashes later", () => {
+    for (const row of rows.filter(({ hasTraffic }) => hasTraffic)) {
+      const release = { ...row.release, worker: { crashesAfterMs: 18_000 } };
+      const crashing = { ...row, shape: { ...row.shape, hasWorker: true }, release };
+      for (const { site, revisions } of [
+        runRow(row, { failure_action: "rollback" }),
+        runRow(crashing),
+      ]) {
+        expect(revisions.map(({ outcome }) => outcome).join(), row.name).to.equal(
+          "succeeded,failed",
+        );
+        expect(
+          site.list("web").map(({ version }) => version),
+          row.name,
+        ).to.include(2);
+      }
+    }
+  });
+});
+
+describe("a simulated deployment that drops a port", () => {
+  const rows = (release: Kind["release"]) => listMainRows({ release, metricsIn: [1] });
+
+  it("takes no longer if the site answers", () => {
+    for (const row of rows({})) {
+      const { revisions, tookMs } = runRow(row);
+      expect(revisions[1]?.outcome, row.name).to.equal("succeeded");
+      expect(tookMs, row.name).to.equal(runRow({ ...row, metricsIn: [] }).tookMs);
+    }
+  });
+
+  it("stops waiting for that port once the site has answered, and else after five minutes", () => {
+    const row = must(
+      rows({}).find(({ shape, hasTraffic }) => shape.proxy && hasTraffic),
+      "a row",
+    );
+    const getFailedAfterMs = (answersForMs: number): number => {
+      const release = { web: { failsAfterMs: answersForMs } };
+      const { revisions, site } = runRow({ ...row, release });
+      expect(revisions[1]?.outcome).to.equal("failed");
+      const [, failed, returned] = site.stack.revisions;
+      return (returned?.at ?? Infinity) - (failed?.at ?? 0);
+    };
+    expect(getFailedAfterMs(10_000)).to.be.below(30_000);
+    expect(getFailedAfterMs(0)).to.be.within(300_000, 325_000);
   });
 });

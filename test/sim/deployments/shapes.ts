@@ -41,6 +41,8 @@ export interface Scenario {
   readonly legacy?: Legacy | undefined;
   /** Version 2 of `web` changes files in its volume. */
   readonly writes?: boolean | undefined;
+  /** The versions of `web` that open a metrics port and a random one before anything else. */
+  readonly metricsIn?: readonly number[] | undefined;
   readonly bootMs: number;
   readonly stopMs: number;
   /** How `web` answers if its version and the database let it. */
@@ -146,7 +148,7 @@ export class SimPrograms {
   }
 
   #loadWeb(version: number, fault: ProgramFault, site: SmallSite): Program {
-    const { legacy, bootMs, stopMs, writes, serve = () => OK } = this.#scenario;
+    const { legacy, bootMs, stopMs, writes, metricsIn, serve = () => OK } = this.#scenario;
     if (legacy === "a schema that is refused" && version < this.#schema)
       return { exit: { afterMs: bootMs, code: 1 }, stopMs };
 
@@ -154,6 +156,8 @@ export class SimPrograms {
     const respond = (visit: Visit): ReturnType<SimApp> => {
       const db = site.list("db").find(({ accepts }) => accepts);
       if (site.clock.now() < warmAt) return { status: 503, afterMs: 1 };
+      if (site.clock.now() >= warmAt + (fault.failsAfterMs ?? Infinity)) return ERROR;
+      if (fault.refusesWith) return { status: fault.refusesWith, afterMs: 1 };
       if (fault.onRequest === "hang") return { status: 500, afterMs: Infinity };
       if (fault.onRequest === "error" || db === undefined) return ERROR;
       if (legacy === "a new password" && version !== db.version) return ERROR;
@@ -163,6 +167,7 @@ export class SimPrograms {
     return {
       listensAfterMs: fault.listensAfterMs ?? bootMs,
       hasWrongPort: fault.hasWrongPort,
+      sidePorts: metricsIn?.includes(version) ? [9090, 40_000 + version] : undefined,
       exit: toCrash(fault),
       stopMs,
       writes: writes && version === 2,

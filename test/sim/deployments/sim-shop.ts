@@ -123,7 +123,10 @@ export class SimShop {
 
     const effect = this.random.below(100) < (fault.percent ?? 100) ? fault.onRequest : undefined;
     if (effect === "crash") node?.machine.end(task, 1);
-    return { status: effect ? 500 : 200, afterMs: effect === "hang" ? Infinity : 5 };
+    return {
+      status: effect ? 500 : (fault.refusesWith ?? 200),
+      afterMs: effect === "hang" ? Infinity : 5,
+    };
   };
 
   /** Visitors do not reach a machine that is off or has no routes yet. */

@@ -28,6 +28,8 @@ export interface Program {
   /** Absent if it never listens. */
   readonly listensAfterMs?: number | undefined;
   readonly hasWrongPort?: boolean | undefined;
+  /** It opens these at once, as for metrics. */
+  readonly sidePorts?: readonly number[] | undefined;
   readonly exit?: { readonly afterMs: number; readonly code: number } | undefined;
   readonly stopMs: number;
   readonly writes?: boolean | undefined;
@@ -186,8 +188,9 @@ export class SmallSite implements PolledCluster {
     this.#processes.set(task.id, process);
 
     const inRotation = task.ports.length === 0;
-    this.#report(task.id, { state: "running", ...(inRotation && { inRotation }) });
-    const { listensAfterMs, exit } = program;
+    const { listensAfterMs, exit, sidePorts: listens } = program;
+    const early = listens && { listens, ...(!inRotation && warnOfPort(listens)) };
+    this.#report(task.id, { state: "running", ...(inRotation && { inRotation }), ...early });
     if (listensAfterMs !== undefined) this.clock.after(listensAfterMs, () => this.#listen(process));
     if (exit !== undefined) this.clock.after(exit.afterMs, () => this.exit(process, exit.code));
   }
@@ -197,9 +200,9 @@ export class SmallSite implements PolledCluster {
     if (state !== "running") return;
     process.accepts = !program.hasWrongPort;
 
-    const warning = { warning: "it listens on port 3001", warningCode: "wrong-address" };
     const inRotation = process.accepts || task.ports.length === 0;
-    const listens = [process.accepts ? 3000 : 3001];
+    const listens = [process.accepts ? 3000 : 3001, ...(program.sidePorts ?? [])];
+    const warning = warnOfPort(listens);
     this.#report(task.id, { state: "running", inRotation, listens, ...(!inRotation && warning) });
   }
 
@@ -219,6 +222,10 @@ export class SmallSite implements PolledCluster {
   #report(id: TaskId, status: Partial<TaskStatus> & Pick<TaskStatus, "state">): void {
     if (this.cluster.view.tasks.get(id)) this.#write(() => this.cluster.report(id, status));
   }
+}
+
+function warnOfPort(listens: readonly number[]) {
+  return { warning: `it listens on port ${listens}`, warningCode: "wrong-address" };
 }
 
 function isGoingForward(command: Command): boolean {

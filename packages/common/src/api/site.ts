@@ -1,6 +1,6 @@
 /** What the leader asks the workers while it supervises a deployment (model/site.ts). */
 import * as v from "valibot";
-import { requestTallySchema } from "../model/trial.ts";
+import { refusalCounts, requestTallySchema } from "../model/trial.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 
 /** These are not in `API_ROUTES`. A worker serves them to managers only, and on no socket. */
@@ -15,9 +15,10 @@ export const entryCountsSchema = v.object({
   port: count,
   /** The domain or host rule that matched, as the service states it. Never a client's own text. */
   host: v.exactOptional(shortText),
-  /** These two grow while the data plane runs. A request that finds no task has failed. */
+  /** These grow while the data plane runs. A request that finds no task has failed. */
   answered: count,
   failed: count,
+  ...refusalCounts,
   /** Requests that have waited long for a response, and still wait. No tally has them yet. */
   stalled: count,
   /** The last five minutes. */
@@ -39,9 +40,14 @@ export const siteProbeSchema = v.object({
 });
 export type SiteProbe = Decoded<typeof siteProbeSchema>;
 
-export const siteProbeResponseSchema = v.object({
-  outcome: v.picklist(["answered", "failed", "unknown"]),
-});
+/** `unknown` is no evidence: other 4xx statuses, a task that has ended, or a silent node. */
+const probeOutcomeSchema = v.picklist(["answered", "failed", "unknown", "denied", "missing"]);
+export type ProbeOutcome = Decoded<typeof probeOutcomeSchema>;
 
-/** `unknown` is no evidence: most 4xx statuses, a task that has ended, or a silent node. */
-export type ProbeOutcome = Decoded<typeof siteProbeResponseSchema>["outcome"];
+export const probeResultSchema = v.object({
+  /** Of the first response. Never a refusal, which an older manager could not read. */
+  outcome: probeOutcomeSchema,
+  /** Of the last response, after any redirects. An older worker omits it. */
+  page: v.exactOptional(probeOutcomeSchema),
+});
+export type ProbeResult = Decoded<typeof probeResultSchema>;

@@ -147,6 +147,8 @@ export const FEATURES = {
   inheritedSubnets: 18,
   /** An update's `ignoresMajority`. */
   ignoredMajority: 18,
+  /** A deployment stores refused requests, `isPageProbed`, and the ports of published services. */
+  refusals: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -15,6 +15,8 @@ const siteEntrySchema = v.object({
   wasUp: flag,
   /** `GET /` succeeded, so probes count as evidence. */
   isProbed: flag,
+  /** So did the page that `/` redirects to, and probes go by that. Since command version 18. */
+  isPageProbed: v.exactOptional(v.literal(true)),
   /** Requests waited long, so that is no sign of a fault here. */
   hasLongPolls: flag,
 });
@@ -24,7 +26,7 @@ export const siteBaselineSchema = v.object({
   /** How long a new task may need to warm up. With 0, the site decides nothing. */
   trialMs: count,
   entries: v.array(siteEntrySchema),
-  /** The changed services that listened without a published port, as behind the stack's proxy. */
+  /** Where the changed services listened. Before command version 18, only the unpublished ones. */
   backends: v.exactOptional(v.array(v.object({ service: shortText, ports: v.array(count) }))),
 });
 export type SiteBaseline = Decoded<typeof siteBaselineSchema>;

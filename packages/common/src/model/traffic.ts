@@ -5,6 +5,7 @@
  */
 import * as v from "valibot";
 import type { Decoded } from "../schema.ts";
+import { refusalCounts } from "./trial.ts";
 
 // Invalid metrics from one node must not hide the traffic of the others.
 const counter = v.fallback(v.number(), 0);
@@ -41,6 +42,7 @@ const taskTrafficSchema = v.object({
   failed: v.exactOptional(v.number()),
   /** Requests that have waited long for a response, and still wait. */
   stalled: v.exactOptional(v.number()),
+  ...refusalCounts,
 });
 export type TaskTraffic = Decoded<typeof taskTrafficSchema>;
 
@@ -74,6 +76,8 @@ const TASK_COUNTERS: Readonly<Record<string, Exclude<keyof TaskTraffic, "task" |
   skein_task_open: "open",
   skein_task_answered_total: "answered",
   skein_task_failed_total: "failed",
+  skein_task_denied_total: "denied",
+  skein_task_missing_total: "missing",
   skein_task_stalled: "stalled",
 };
 

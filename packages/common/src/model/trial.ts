@@ -4,7 +4,17 @@
 import * as v from "valibot";
 import { count, type Decoded } from "../schema.ts";
 
-export const requestTallySchema = v.object({ requests: count, failures: count });
+/** Requests for pages that had succeeded before. Since command version 18. */
+export const refusalCounts = {
+  /** They got 401 or 403. */
+  denied: v.exactOptional(count),
+  /** They got 404. */
+  missing: v.exactOptional(count),
+};
+export type Refusal = keyof typeof refusalCounts;
+
+/** `requests` has the successes and the failures, and no request that got 4xx. */
+export const requestTallySchema = v.object({ requests: count, failures: count, ...refusalCounts });
 export type RequestTally = Decoded<typeof requestTallySchema>;
 
 export const trialEvidenceSchema = v.object({

@@ -7,6 +7,7 @@ import { FEATURES, type Feature } from "@skein/common/model/features";
 import { isExtendedMount, type Mount } from "@skein/common/model/mount";
 import type { NetworkSpec } from "@skein/common/model/network";
 import type { ServiceSpec } from "@skein/common/model/service";
+import type { RequestTally } from "@skein/common/model/trial";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
@@ -98,6 +99,20 @@ function usesSiteEvidence(command: Command): boolean {
   return isMarked || (baseline ?? revision?.started ?? revision?.rolledBackTo) !== undefined;
 }
 
+function usesRefusals(command: Command): boolean {
+  const isRefused = ({ denied, missing }: RequestTally) => (denied ?? missing) !== undefined;
+  if (command.kind === "report-trial")
+    return Object.values(command.trial.evidence ?? {}).some(isRefused);
+  if (command.kind === "write-stack") {
+    const { entries = [] } = command.baseline ?? {};
+    return entries.some(({ before, isPageProbed }) => isPageProbed ?? isRefused(before));
+  }
+  const site = command.kind === "report-deployment" ? command.observed.site : undefined;
+  return (
+    site !== undefined && [site.tried, ...site.entries.map(({ recent }) => recent)].some(isRefused)
+  );
+}
+
 function usesLostWrites(command: Command): boolean {
   if (command.kind !== "write-volume-sets") return false;
   return command.sets.some(
@@ -131,6 +146,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["deploymentOutcomes", (command) => command.kind === "write-stack" && "changes" in command],
   ["deploymentOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
+  ["refusals", usesRefusals],
   ["lostWrites", usesLostWrites],
   ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
   [

@@ -51,7 +51,13 @@ function start(view: ClusterView, { a, b, flag }: Draw, write: Write): Write {
     }));
 
   const before = { requests: a + b, failures: b };
-  const entries = [{ port: 80, before, wasUp: flag, isProbed: true, hasLongPolls: false }];
+  const entry = { port: 80, before, wasUp: flag, isProbed: true, hasLongPolls: false };
+  const refusing = {
+    ...entry,
+    before: { ...before, denied: a, missing: b },
+    isPageProbed: true,
+  } as const;
+  const entries = [hasFeature(view.cluster, "refusals") ? refusing : entry];
   const baseline = isWatched && { baseline: { trialMs: a, entries } };
   const order = { started: { index: a, time: b }, ...(flag && { rolledBackTo: b }) };
   const revision = isWatched && write.revision && { revision: { ...write.revision, ...order } };

@@ -26,7 +26,8 @@ export function drawTrialCommand(view: ClusterView, { a, b, flag }: Draw): Comma
   const { slot = 1, generation = 0 } = view.slotsOfService(serviceId)[0] ?? {};
   const item = { slot, generation, taskIndex, taskId: taskId(`k${view.index}`), failures: 0 };
   const status = { state: "paused", startedAt: 0, message: "", cause: "requests" } as const;
-  const tally = { requests: a + b, failures: b };
+  const refusals = hasFeature(view.cluster, "refusals") && { denied: a, missing: b };
+  const tally = { requests: a + b, failures: b, ...refusals };
   const evidence = { new: tally, old: tally, alone: tally };
   const items = [{ nodeId: nodeId(`n${b % 2}`), ...(flag && { error: "no room" }) }];
   const completed = { ...status, state: "completed", completedAt: 0 } as const;

@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import {
   ENTRY_COUNTS_PATH,
   type EntryCounts,
-  type ProbeOutcome,
+  type ProbeResult,
   SITE_PROBE_PATH,
   type SiteProbe,
   siteProbeSchema,
@@ -19,7 +19,7 @@ const PROBE_BODY_BYTES_MAX = 4096;
 export interface SiteBackend {
   /** Undefined if the data plane does not respond in time. */
   readEntries(): Promise<readonly EntryCounts[] | undefined>;
-  probeSite(probe: SiteProbe): Promise<ProbeOutcome>;
+  probeSite(probe: SiteProbe): Promise<ProbeResult>;
 }
 
 type SiteHandler = (site: SiteBackend, incoming: IncomingMessage) => Promise<Reply>;
@@ -43,5 +43,5 @@ async function serveProbe(site: SiteBackend, incoming: IncomingMessage): Promise
   const body = orThrow(await readBody(incoming, PROBE_BODY_BYTES_MAX));
   const probe = decodeWith(siteProbeSchema, tryParseJson(body.toString("utf8")));
   if (!probe.ok) return errorReply(400, "bad-request", "Cannot probe the task: invalid request");
-  return json({ outcome: await site.probeSite(probe.value) });
+  return json(await site.probeSite(probe.value));
 }

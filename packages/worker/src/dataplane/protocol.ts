@@ -4,7 +4,7 @@
  * target ports.
  */
 
-import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
+import type { EntryCounts, ProbeResult, SiteProbe } from "@skein/common/api/site";
 import type { NodeId, ServiceId, TaskId } from "@skein/common/ids";
 import type { Subnet } from "@skein/common/ipv4";
 import type { IngressSettings } from "@skein/common/model/ingress-settings";
@@ -163,7 +163,7 @@ export interface SiteAnswer {
   readonly kind: "site-answer";
   readonly id: string;
   readonly entries?: readonly EntryCounts[];
-  readonly outcome?: ProbeOutcome;
+  readonly result?: ProbeResult;
 }
 
 /** Adds the messages that the shell handles itself, such as those about partitions. */

@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker as Thread } from "node:worker_threads";
-import { type EntryCounts, type ProbeOutcome, type SiteProbe } from "@skein/common/api/site";
+import { type EntryCounts, type ProbeResult, type SiteProbe } from "@skein/common/api/site";
 import { SITE_PROBE_TIMEOUT_MS } from "@skein/common/limits";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { readUsableMemoryBytes } from "@skein/common/system/process/cgroups";
@@ -122,10 +122,10 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
     return answer?.entries;
   }
 
-  async probeSite(probe: SiteProbe): Promise<ProbeOutcome> {
+  async probeSite(probe: SiteProbe): Promise<ProbeResult> {
     const timeoutMs = SITE_PROBE_TIMEOUT_MS + SCRAPE_TIMEOUT_MS;
     const answer = await this.#ask({ kind: "probe-site", id: randomUUID(), probe }, timeoutMs);
-    return answer?.outcome ?? "unknown";
+    return answer?.result ?? { outcome: "unknown" };
   }
 
   #ask(query: SiteQuery, timeoutMs: number): Promise<SiteAnswer | undefined> {

@@ -5,7 +5,7 @@ import { describeFailure, describeSuccess, type FailedDeployment } from "./deplo
 
 const ANSWERS = { state: "answers", seen: "0 of 8 requests failed" } as const;
 const FAILS = { state: "fails", seen: "8 of 8 requests failed" } as const;
-const UNSEEN = { state: "unseen", seen: "" } as const;
+const UNSEEN = { state: "unseen", seen: "no responses from the site, or only 4xx" } as const;
 
 const BACK: UndoRow = { service: "worker", action: "returned" };
 const KEPT: UndoRow = { service: "web", action: "stayed", reason: "it works", isKept: true };
@@ -25,7 +25,8 @@ const WROTE_LINES = [
     "deploy.update_config.failure_action: rollback to roll back automatically next time.",
 ];
 const ANYWAY =
-  "To deploy it anyway, as for a maintenance page, set deploy.update_config.monitor: 0s";
+  "To deploy it anyway, as for a maintenance page or a new login, " +
+  "set deploy.update_config.monitor: 0s";
 const LOGS = "To see all its output, run: skein logs worker";
 
 function service(Name: string, more: object = {}): ApiService {

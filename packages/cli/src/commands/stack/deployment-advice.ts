@@ -156,7 +156,7 @@ function adviseOnMonitor({ cause, service }: DeploymentFailure): Line {
   if (cause === undefined) return undefined;
   const subject = cause === "site" ? "the changed services" : service;
   return (
-    "To deploy it anyway, as for a maintenance page, " +
+    "To deploy it anyway, as for a maintenance page or a new login, " +
     `set deploy.update_config.monitor: 0s for ${subject}.`
   );
 }
@@ -178,7 +178,7 @@ export function describeSuccess(site: SiteResult, judged: readonly JudgedService
     return `warning: the site fails, but probably not because of this deployment: ${site.seen}`;
   }
 
-  const unseen = "Skein saw no responses from the site, or only 4xx, so it judged";
+  const unseen = `Skein saw ${site.seen}, so it judged`;
   const unchecked = judged.filter(({ hasHealthCheck }) => !hasHealthCheck).map(({ name }) => name);
   const evidence = unchecked.length < judged.length ? "crashes and health checks" : "only crashes";
   if (unchecked.length === 0) return `${unseen} ${evidence}.`;

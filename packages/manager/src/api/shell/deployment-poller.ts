@@ -1,6 +1,6 @@
 /** Asks the nodes for the evidence about deployments (leader/deployments/watcher.ts). */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ProbeOutcome } from "@skein/common/api/site";
+import type { ProbeResult } from "@skein/common/api/site";
 import type { SiteEntry } from "@skein/common/model/site";
 import { type TaskTraffic, trafficCountsSchema } from "@skein/common/model/traffic";
 import { decodeWith } from "@skein/common/schema";
@@ -31,13 +31,13 @@ export async function measureSite(
   name: string,
 ): Promise<readonly SiteEntry[]> {
   const counts = [...(await readEntryCounts(backend)).values()].flat();
-  const late = sleep<ProbeOutcome>(BASELINE_PROBE_MS_MAX, "unknown", { ref: false });
+  const late = sleep<ProbeResult>(BASELINE_PROBE_MS_MAX, { outcome: "unknown" }, { ref: false });
 
   const measure = async (entry: SiteEntry): Promise<SiteEntry> => {
-    const outcomes = planBaselineProbes(backend.view, { name }, entry).map(({ nodeId, probe }) =>
+    const results = planBaselineProbes(backend.view, { name }, entry).map(({ nodeId, probe }) =>
       Promise.race([probeTask(backend, nodeId, probe), late]),
     );
-    return addBaselineProbes(entry, await Promise.all(outcomes));
+    return addBaselineProbes(backend.view, entry, await Promise.all(results));
   };
   return Promise.all(listSiteEntries(backend.view, { name }, counts).map(measure));
 }

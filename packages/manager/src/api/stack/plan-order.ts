@@ -11,6 +11,7 @@
 import type { HeldChange, Service, ServiceSpec } from "@skein/common/model/service";
 import { getJobSchedule, isJob } from "@skein/common/model/service-mode";
 import { isSingleton } from "@skein/common/model/singleton";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { buildHoldStep } from "../../leader/deployments/plan-rollback.ts";
 import {
@@ -89,7 +90,9 @@ export class OrderPlanner {
     const dependsOn = this.#findHold(wanted);
     if (found === undefined) return [{ ...write, ...omitUndefined({ dependsOn }) }];
 
-    const trial = trialMs === undefined ? {} : { trialMs };
+    // A write that resumes a paused trial would repeat it, although the file has turned it off.
+    const endsTrial = isRetried && isTrialOpen(found.trial) && !this.#isRollback;
+    const trial = omitUndefined({ trialMs: trialMs ?? (endsTrial ? 0 : undefined) });
     if (dependsOn !== undefined) return this.#hold(found, { spec, dependsOn, ...trial });
     const discard = found.held === undefined ? [] : [buildHoldStep(found)];
     if (this.#needsRerun(wanted)) return [...discard, { ...command, run: true }];

@@ -13,7 +13,7 @@ import {
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { isComposeJob } from "@skein/compose/jobs";
 import type { StackService } from "@skein/compose/service";
-import { listBackends } from "../../leader/deployments/backends.ts";
+import { listOldPorts } from "../../leader/deployments/backends.ts";
 import { findSpecBefore, isEditedByHand, isPublished } from "../../leader/deployments/changes.ts";
 import { keptFailing } from "../../leader/deployments/outages.ts";
 import { getSlotsRollout } from "../../leader/orchestrator/rollout-spec.ts";
@@ -74,7 +74,7 @@ export function planBaseline(
   const inherited = stack && isSupervised(stack) ? stack.release?.baseline : undefined;
   const entries = inherited?.entries ?? request.siteEntries ?? [];
   const names = changes.map(({ name }) => name);
-  const backends = listBackends(view, names, inherited?.backends);
+  const backends = listOldPorts(view, names, inherited?.backends);
   return { baseline: { trialMs: getSiteTrialMs(changed), entries, backends } };
 }
 

@@ -50,7 +50,8 @@ export class Stack extends SmallStack {
     for (let poll = 0; poll < 2 * seconds && needsWatcher(this.view); poll += 1) {
       const effects = this.#watcher.poll(this.context, { tasks: new Map(), entries: new Map() });
       for (const command of effects.commands) this.apply(command);
-      for (const { done } of effects.probes) done(this.answers(this.state) ? "answered" : "failed");
+      for (const { done } of effects.probes)
+        done({ outcome: this.answers(this.state) ? "answered" : "failed" });
       for (const { services, toCommand } of effects.volumeChecks)
         this.apply(toCommand(services.map(() => this.isUntouched)));
       this.probes += effects.probes.length;

@@ -60,7 +60,7 @@ export function findServiceProblems(
     const volume = findVolumeProblem(view, task, wall);
     // A task that waits for its volume is not restarting, whatever happened to the earlier ones.
     if (volume && (!loop || task.nodeId === undefined)) return { ...volume, kind: VOLUME };
-    return loop ?? findTaskIssue(task, service) ?? [];
+    return loop ?? findTaskIssue(view, task, service) ?? [];
   });
   const issues = [
     ...findHeldIssue(view, service),
@@ -140,11 +140,11 @@ function crashLoop(task: Task, slot: Slot, now: StoreTime): Issue | undefined {
 }
 
 /** Finds one task's problem. Tasks that are stopping are ignored. */
-function findTaskIssue(task: Task, { spec }: Service): Issue | undefined {
+function findTaskIssue(view: ClusterView, task: Task, service: Service): Issue | undefined {
   const { status, desired, serviceName } = task;
   if (desired !== "running" && desired !== "ready") return undefined;
   if (status.warning !== undefined && !isTerminal(status.state)) {
-    return { kind: "task-not-serving", ...describeWarning(task, status.warning, spec.domain) };
+    return { kind: "task-not-serving", ...describeWarning(view, service, task, status.warning) };
   }
   if (status.error === undefined) return undefined;
   const condition = status.state === "failed" ? "failed" : `is ${status.state}`;
@@ -165,11 +165,12 @@ function findTaskIssue(task: Task, { spec }: Service): Issue | undefined {
   return { kind, problem, remedy: explainCommand(serviceName) };
 }
 
-function describeWarning(task: Task, problem: string, domain?: ServiceDomain): Advice {
+function describeWarning(view: ClusterView, service: Service, task: Task, problem: string): Advice {
+  const { domain } = service.spec;
   const { status, serviceName } = task;
   if (hasWarningCode(status, "partly-listening")) return unusedPorts(task, problem, domain);
   if (status.inRotation === false) return { problem, remedy: `skein logs ${serviceName}` };
-  const wait = listensOnWrongAddress(status) ? { isFinal: true } : {};
+  const wait = listensOnWrongAddress(view, service, task) ? { isFinal: true } : {};
   return { problem, ...wait, ...suggestPort(task, domain) };
 }
 

@@ -6,7 +6,12 @@
  */
 import type { ProbeOutcome } from "@skein/common/api/site";
 import type { RequestTally } from "@skein/common/model/trial";
-import { failsMostly, sumTallies, tallyProbe } from "../orchestrator/trial-evidence.ts";
+import {
+  failsMostly,
+  sumTallies,
+  tallyProbe,
+  weighRefusals,
+} from "../orchestrator/trial-evidence.ts";
 
 /** An entry is judged by its last seconds, or by more of them while it has too few requests. */
 export const WINDOW = { ms: 5000, msMax: 10_000, requests: 8 };
@@ -52,7 +57,7 @@ export class EntryWindow {
 
   isBusy(now: number): boolean {
     const latest = this.#samples.filter(({ at }) => now - at <= WINDOW.ms);
-    return sumTallies(latest).requests >= WINDOW.requests;
+    return weighRefusals(sumTallies(latest)).requests >= WINDOW.requests;
   }
 
   /** True if the probes have shown that the entry answers, or that they can show nothing. */
@@ -60,7 +65,10 @@ export class EntryWindow {
     const outcomes = [...this.#outcomes.values()];
     if (outcomes.length === 0 || this.#openProbes > 0) return false;
     if (outcomes.every((outcome) => outcome === "unknown")) return true;
-    return !outcomes.includes("failed") && recent.requests > 0 && !failsMostly(recent);
+    return (
+      outcomes.every((outcome) => outcome === "answered" || outcome === "unknown") &&
+      answers(recent)
+    );
   }
 
   forgetOutcomes(): void {
@@ -85,4 +93,8 @@ export class EntryWindow {
   failProbes(count: number): void {
     this.#probed = [{ requests: count, failures: count }];
   }
+}
+
+export function answers(recent: RequestTally): boolean {
+  return recent.requests > 0 && !failsMostly(weighRefusals(recent));
 }

@@ -5,45 +5,56 @@ import { expect } from "chai";
 import { program, SmallStack } from "../../api/stack/small-stack.testing.ts";
 import { DeploymentWatcher } from "./watcher.ts";
 
-const QUIET: SiteEntry = {
+const QUIET = {
   port: 80,
   before: { requests: 5, failures: 0 },
   wasUp: true,
   isProbed: true,
+  isPageProbed: true,
   hasLongPolls: false,
-};
+} as const;
 
 interface Case {
-  readonly entry?: Partial<SiteEntry>;
+  readonly entries?: readonly SiteEntry[];
   readonly update?: object;
+  /** `/` redirects, so only the page behind it shows the fault. */
+  readonly redirects?: true;
   /** What a probe of the new version gets, by the seconds since the deployment. */
   readonly respond: (seconds: number) => ProbeOutcome;
 }
 
 /** Replaces the only task of a site without visitors. */
-function deploy({ entry, update = {}, respond }: Case) {
+function deploy({ entries = [QUIET], update = {}, redirects, respond }: Case) {
   const stack = new SmallStack();
   const web = { ports: ["80:80"], deploy: { update_config: update } };
   stack.deploy({ web: program(1, web) });
   stack.wait();
-  stack.siteEntries = [{ ...QUIET, ...entry }];
+  stack.siteEntries = entries;
   stack.deploy({ web: program(2, web) });
 
   const watcher = new DeploymentWatcher();
   let seconds = 0;
+  let probed = 0;
   for (; stack.view.stacks.list().some(isSupervised) && seconds < 600; seconds += 0.5) {
     const { commands, probes } = watcher.poll(stack.context, {
       tasks: new Map(),
       entries: new Map(),
     });
     for (const command of commands) stack.apply(command);
-    for (const { done } of probes)
-      done(stack.versions("web") === "v1" ? "answered" : respond(seconds));
+    const page = stack.versions("web") === "v1" ? "answered" : respond(seconds);
+    for (const { done } of probes) done({ outcome: redirects ? "answered" : page, page });
+    probed += probes.length;
     stack.advance(500);
     stack.converge();
   }
   const { outcome, site, failure } = stack.revisions[1] ?? {};
-  return { summary: `${outcome} ${site?.state} ${stack.versions("web")}`, seconds, failure };
+  return {
+    summary: `${outcome} ${site?.state} ${stack.versions("web")}`,
+    seconds,
+    probed,
+    site,
+    failure,
+  };
 }
 
 describe("the verdict on a site", () => {
@@ -64,15 +75,46 @@ describe("the verdict on a site", () => {
   });
 
   it("only reports the errors of an entry that was down, or with `monitor: 0s`", () => {
-    for (const more of [{ entry: { wasUp: false } }, { update: { monitor: "0s" } }])
+    for (const more of [{ entries: [{ ...QUIET, wasUp: false }] }, { update: { monitor: "0s" } }])
       expect(deploy({ ...more, respond: () => "failed" }).summary).to.equal("succeeded fails v2");
   });
 
   it("sends no probe where `/` did not succeed before", () => {
-    const { summary } = deploy({
-      entry: { isProbed: false },
-      respond: () => expect.fail("probed"),
-    });
-    expect(summary).to.equal("succeeded unseen v2");
+    const entries = [{ ...QUIET, isProbed: false }];
+    const { summary, probed } = deploy({ entries, respond: () => "failed" });
+    expect([summary, probed]).to.deep.equal(["succeeded unseen v2", 0]);
+  });
+
+  it("says so if it had nothing to compare with", () => {
+    const { site } = deploy({ entries: [], respond: () => "answered" });
+    expect(site?.seen).to.equal("no responses from the site before the deployment");
+  });
+
+  it("rolls back a version that answers 404, unless it only does so while it loads", () => {
+    const { summary, failure } = deploy({ respond: () => "missing" });
+    expect(summary).to.equal("failed answers v1");
+    expect(failure?.reason).to.match(/requests to port 80 got 404, against 0 of 5 before$/);
+
+    const loading = deploy({ respond: (seconds) => (seconds < 15 ? "missing" : "answered") });
+    expect(loading.summary).to.equal("succeeded answers v2");
+  });
+
+  it("fails a version that answers 401 or 403, and leaves it in place", () => {
+    const { summary, failure } = deploy({ respond: () => "denied" });
+    expect([summary, failure?.undo]).to.deep.equal(["failed fails v2", undefined]);
+    expect(failure?.reason).to.include("got 401 or 403");
+  });
+
+  it("passes refusals that were as common before", () => {
+    const entries = [{ ...QUIET, before: { requests: 5, failures: 0, denied: 50 } }];
+    expect(deploy({ entries, respond: () => "denied" }).summary).to.equal("succeeded unseen v2");
+  });
+
+  it("judges the page behind a redirect only if that was probed before", () => {
+    const failing: Case = { redirects: true, respond: () => "failed" };
+    expect(deploy(failing).summary).to.equal("failed answers v1");
+
+    const { isPageProbed: _byOlderNode, ...entry } = QUIET;
+    expect(deploy({ ...failing, entries: [entry] }).summary).to.equal("succeeded answers v2");
   });
 });

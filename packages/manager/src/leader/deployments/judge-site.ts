@@ -4,15 +4,19 @@
  * back.
  */
 import type { EntryReport, SiteEntry, SiteReport, SiteResult } from "@skein/common/model/site";
-import { isTrialOpen } from "@skein/common/model/trial";
+import { isTrialOpen, type Refusal } from "@skein/common/model/trial";
+import { isDeniedOnTrial } from "../orchestrator/trial.ts";
 import {
   FAILURES_MIN,
+  failRefusals,
   failsClearlyMore,
   failsMostly,
+  findRefusal,
   NO_REQUESTS,
+  REFUSAL_TEXTS,
   sumTallies,
 } from "../orchestrator/trial-evidence.ts";
-import { getBackendPorts, isBooting } from "./backends.ts";
+import { getBackendPorts, listBootingTasks } from "./backends.ts";
 import { listDependencies } from "./changes.ts";
 import type { DeploymentState, ServiceProgress } from "./observe.ts";
 import { findOutage } from "./outages.ts";
@@ -24,20 +28,29 @@ const QUIET_MS_MAX = 3000;
 /** How long the evidence may take after the warm-up. Probes that hang need 9 s. */
 const EVIDENCE_MS_MAX = 15_000;
 
+/** No entry was known to speak HTTP, as when the services were scaled to 0. */
+const UNMEASURED: SiteResult = {
+  state: "unseen",
+  seen: "no responses from the site before the deployment",
+};
+
 export type SiteVerdict =
   | { readonly kind: "open"; readonly until: readonly number[] }
   | { readonly kind: "failed"; readonly entry: EntryEvidence; readonly site: SiteResult }
   /** The site fails nothing, although it may be down. No result if it is not watched. */
   | { readonly kind: "passed"; readonly site?: SiteResult };
 
-export type EntryEvidence = SiteEntry & EntryReport;
+export interface EntryEvidence extends SiteEntry, EntryReport {
+  /** How the entry refuses what it served before. Both tallies then have refusals as failures. */
+  readonly refusal?: Refusal;
+}
 
 /** With `isPatient`, errors count only once the newest task has had its time to warm up. */
 export function judgeSite(state: DeploymentState, isPatient = true): SiteVerdict {
   const { now, deployment } = state;
   const { baseline } = deployment;
   if (baseline === undefined) return { kind: "passed" };
-  if (baseline.entries.length === 0) return { kind: "passed", site: describeSite([]) };
+  if (baseline.entries.length === 0) return { kind: "passed", site: UNMEASURED };
   if (!isStackSettled(state)) return { kind: "open", until: [] };
 
   const entries = readEntries(state);
@@ -96,8 +109,19 @@ export function readEntries(state: DeploymentState): readonly EntryEvidence[] {
   const { entries = [] } = state.deployment.baseline ?? {};
   return (findCurrentReport(state)?.entries ?? []).flatMap((row, at) => {
     const entry = entries[at];
-    return entry ? { ...entry, ...row } : [];
+    if (entry === undefined) return [];
+
+    const refusal = findRefusal(row.recent, entry.before);
+    if (refusal === undefined) return { ...entry, ...row };
+    const [recent, before] = [failRefusals(row.recent), failRefusals(entry.before)];
+    return { ...entry, ...row, recent, before, refusal };
   });
+}
+
+/** True if a new version answers 401 or 403 to nearly all. A rollback could remove its login. */
+export function mayHaveNewLogin(state: DeploymentState): boolean {
+  if (state.services.some(({ service }) => isDeniedOnTrial(service))) return true;
+  return readEntries(state).some(({ wasUp, refusal }) => wasUp && refusal === "denied");
 }
 
 /** True if no entry was up before the deployment, so that none can fail it. */
@@ -124,9 +148,10 @@ function mayWarmUp(state: DeploymentState): boolean {
   if (tried.requests > 0 && !failsMostly(tried)) return false;
 
   const answering = listAnsweringServices(state);
-  if (answering.some((row) => row.rollout.state !== "failed" && isBooting(state, row))) return true;
+  const sound = answering.filter(({ rollout }) => rollout.state !== "failed");
+  if (sound.some((row) => listBootingTasks(state, row).length > 0)) return true;
 
-  const isExplained = answering.some(({ rollout }) => rollout.state === "failed");
+  const isExplained = sound.length < answering.length;
   return (isExplained ? answering : state.services).some(
     ({ service, rollout }) => rollout.state === "progressing" && isTrialOpen(service.trial),
   );
@@ -154,12 +179,14 @@ function describeSite(entries: readonly EntryEvidence[]): SiteResult {
   if (failing !== undefined) return { state: "fails", seen: describeEntry(failing) };
 
   const { requests, failures } = sumTallies(entries.map(({ recent }) => recent));
-  if (requests === 0) return { state: "unseen", seen: "no HTTP responses to judge" };
+  if (requests === 0)
+    return { state: "unseen", seen: "no recent responses from the site, or only 4xx" };
   return { state: "answers", seen: `${failures} of the last ${requests} requests failed` };
 }
 
 /** "8 of the last 8 requests to port 80 failed" */
 export function describeEntry(entry: EntryEvidence): string {
   const { failures, requests } = entry.recent;
-  return `${failures} of the last ${requests} requests to ${formatEntry(entry)} failed`;
+  const result = entry.refusal ? REFUSAL_TEXTS[entry.refusal] : "failed";
+  return `${failures} of the last ${requests} requests to ${formatEntry(entry)} ${result}`;
 }

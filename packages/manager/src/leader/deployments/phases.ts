@@ -28,10 +28,12 @@
  *   L3. A failed deployment that was left in place succeeds if all its changes complete later.
  *   L7. A deployment from which a user has withdrawn a service does not succeed. Its other services
  *       are supervised to their end first.
+ *   L9. While a new version answers 401 or 403 to nearly all, no failure starts a rollback.
  */
 import { must } from "@skein/common/assert";
 import { type DeploymentFailure, findLastFailure, type Stack } from "@skein/common/model/stack";
 import { isTrialOpen } from "@skein/common/model/trial";
+import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { storeTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
@@ -44,7 +46,7 @@ import {
   isSiteWithdrawn,
   listDeadlines,
 } from "./failures.ts";
-import { judgeSite, type SiteVerdict } from "./judge-site.ts";
+import { judgeSite, mayHaveNewLogin, type SiteVerdict } from "./judge-site.ts";
 import { isUnfinished, observeDeployment, type Supervision } from "./observe.ts";
 import { planForward, shouldGoForward } from "./plan-forward.ts";
 import { planRollback, planSupersededRollback } from "./plan-rollback.ts";
@@ -131,6 +133,7 @@ function superviseRunning(state: Supervision): Step {
 }
 
 function startRollback(state: Supervision, failure: DeploymentFailure): Step {
+  if (mayHaveNewLogin(state)) return spareLogin(state, failure);
   const facts = readFacts(state, failure);
   if (facts.evidenceWaitMs === 0) return planRollback(state, facts);
   return buildReport(state, { pending: { failure, at: state.now } });
@@ -138,9 +141,23 @@ function startRollback(state: Supervision, failure: DeploymentFailure): Step {
 
 function awaitEvidence(state: Supervision): Step {
   const { failure, at } = must(state.deployment.observed?.pending, "a failure");
+  if (mayHaveNewLogin(state)) return spareLogin(state, failure);
   const facts = readFacts(state, failure);
   const until = at + facts.evidenceWaitMs;
   return until > state.now ? { kind: "wait", until: [until] } : planRollback(state, facts);
+}
+
+/** L9. After an earlier step of a rollback, the stored failure stays as it is. */
+function spareLogin(state: Supervision, failure: DeploymentFailure): Step {
+  const verdict = judgeSite(state);
+  const site = verdict.kind === "open" ? undefined : verdict.site;
+  if (state.deployment.rollback) return buildOutcome(state, { site });
+
+  const reason = `${failure.reason}; nothing is rolled back, since that could remove a new login`;
+  return buildOutcome(state, {
+    failure: { ...failure, reason: reason.slice(0, SHORT_TEXT_MAX) },
+    site,
+  });
 }
 
 /** The kept services that finish their update may still fail. The others cannot. */
@@ -186,6 +203,7 @@ function superviseLeftInPlace(state: Supervision): Step {
 
 /** The next deployment decides the outcome, so only a failure that starts a rollback counts. */
 function superviseSuperseded(state: Supervision): Step {
+  if (mayHaveNewLogin(state)) return wait(state);
   const failed = findFailedService(state);
   if (failed?.rollsBack) return planSupersededRollback(state, describeServiceFailure(failed));
 

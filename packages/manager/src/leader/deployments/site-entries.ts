@@ -2,9 +2,10 @@
  * An entry of the site is a published port or a domain. This file says who serves each, and
  * measures its baseline: how it did before the deployment.
  */
-import type { EntryCounts, ProbeOutcome, SiteProbe } from "@skein/common/api/site";
+import type { EntryCounts, ProbeResult, SiteProbe } from "@skein/common/api/site";
 import type { NodeId } from "@skein/common/ids";
 import { HTTPS_PORT } from "@skein/common/model/domain";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import type { SiteEntry } from "@skein/common/model/site";
 import { listKnownHttpEntries } from "@skein/common/model/site-entries";
@@ -13,7 +14,13 @@ import type { Task } from "@skein/common/model/task";
 import { SITE_ENTRIES_MAX } from "../../limits.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { listActiveServices } from "../orchestrator/slot-state.ts";
-import { addTallies, failsMostly, sumTallies } from "../orchestrator/trial-evidence.ts";
+import {
+  addTallies,
+  failsMostly,
+  findRefusal,
+  sumTallies,
+  toStoredTally,
+} from "../orchestrator/trial-evidence.ts";
 import { isScaledToZero } from "./changes.ts";
 import { listServingTasks } from "./versions.ts";
 
@@ -92,9 +99,10 @@ export function listSiteEntries(
   const entries = [...addresses.values()].map((entry): SiteEntry => {
     const { port, host } = entry;
     const rows = seen.filter((row) => isSameEntry(row, entry));
-    const before = sumTallies(rows.map(({ minutes }) => minutes));
+    const before = toStoredTally(view, sumTallies(rows.map(({ minutes }) => minutes)));
     const lately = sumTallies(rows.map(({ seconds }) => seconds));
-    const wasUp = before.failures * 2 < before.requests && !failsMostly(lately);
+    const isDown = failsMostly(lately) || findRefusal(lately, before) !== undefined;
+    const wasUp = before.failures * 2 < before.requests && !isDown;
     const hasLongPolls = rows.some(({ stalled }) => stalled > 0);
     return { port, ...(host && { host }), before, wasUp, isProbed: false, hasLongPolls };
   });
@@ -116,11 +124,17 @@ export function planBaselineProbes(
 }
 
 /** Probes of a `/` that does not succeed say nothing about the other pages. */
-export function addBaselineProbes(entry: SiteEntry, outcomes: readonly ProbeOutcome[]): SiteEntry {
-  const requests = outcomes.filter((outcome) => outcome === "answered").length;
-  if (requests === 0 || outcomes.includes("failed")) return entry;
+export function addBaselineProbes(
+  view: ClusterView,
+  entry: SiteEntry,
+  results: readonly ProbeResult[],
+): SiteEntry {
+  const answered = results.filter(({ outcome }) => outcome === "answered");
+  if (answered.length === 0 || results.some(({ outcome }) => outcome === "failed")) return entry;
 
   const wasUp = entry.wasUp || entry.before.failures === 0;
-  const before = addTallies(entry.before, { requests, failures: 0 });
-  return { ...entry, before, wasUp, isProbed: true };
+  const before = addTallies(entry.before, { requests: answered.length, failures: 0 });
+  const isPageProbed =
+    hasFeature(view.cluster, "refusals") && answered.every(({ page }) => page === "answered");
+  return { ...entry, before, wasUp, isProbed: true, ...(isPageProbed && { isPageProbed }) };
 }

@@ -2,17 +2,25 @@
  * Turns the requests to one stack's site into the reports that judge-site.ts reads, and says when
  * to probe. One instance lasts for as long as one leader supervises one step of a deployment.
  */
-import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
+import type { EntryCounts, ProbeResult } from "@skein/common/api/site";
 import type { Service } from "@skein/common/model/service";
-import type { SiteEntry, SiteReport } from "@skein/common/model/site";
+import type { EntryReport, SiteEntry, SiteReport } from "@skein/common/model/site";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { RequestTally } from "@skein/common/model/trial";
 import { CounterGrowth } from "../orchestrator/counter-growth.ts";
 import { describeTrial } from "../orchestrator/trial.ts";
-import { FAILURES_MIN, NO_REQUESTS, sumTallies } from "../orchestrator/trial-evidence.ts";
-import { isBooting } from "./backends.ts";
-import { EntryWindow, WINDOW } from "./entry-window.ts";
+import type { TrialCounter } from "../orchestrator/trial-counter.ts";
+import {
+  FAILURES_MIN,
+  NO_REQUESTS,
+  sumTallies,
+  tallyProbe,
+  toStoredTally,
+  weighRefusals,
+} from "../orchestrator/trial-evidence.ts";
+import { listBootingTasks } from "./backends.ts";
+import { answers, EntryWindow, WINDOW } from "./entry-window.ts";
 import { wasSiteDown } from "./judge-site.ts";
 import type { DeploymentState, ServiceProgress } from "./observe.ts";
 import {
@@ -37,7 +45,7 @@ const TRIAL_PROBES = { lastMs: 8000, afterMs: 3000 };
 const EARLY_PROBE_MS = 3000;
 
 export interface SiteProbeOrder extends ProbeOrder {
-  readonly done: (outcome: ProbeOutcome) => void;
+  readonly done: (result: ProbeResult) => void;
 }
 
 /** `due`: a verdict waits for the probes. `early`: the new versions serve, but may warm up. */
@@ -47,6 +55,8 @@ type Urgency = "none" | "early" | "due";
 interface Period extends Pick<SiteReport, "stamp" | "since"> {
   /** In the order of the baseline's entries. */
   readonly windows: readonly { readonly entry: SiteEntry; readonly window: EntryWindow }[];
+  /** Every entry that was up has answered. */
+  hasAnswered: boolean;
 }
 
 export class SiteWatcher {
@@ -56,6 +66,12 @@ export class SiteWatcher {
   #urgency: Urgency = "none";
   /** The requests while only the new versions ran. */
   #alone: RequestTally | undefined;
+  readonly #trials: TrialCounter;
+
+  /** The trials count the probes too. */
+  constructor(trials: TrialCounter) {
+    this.#trials = trials;
+  }
 
   /** `nodes` has the rows of each node that responded, by its id. */
   poll(
@@ -77,7 +93,7 @@ export class SiteWatcher {
       const rows = selectEntryCounts(owners, entry, visits);
       const sample = window.addSample(
         now,
-        rows.map(({ tally }) => tally),
+        rows.map(({ tally }) => toStoredTally(view, tally)),
       );
       if (showsNewVersion(state, entry)) alone.push(sample);
 
@@ -85,13 +101,13 @@ export class SiteWatcher {
       const recent = window.read(stalled);
       const isEnough = hasEnough(now, window, recent, owners);
       if (!isEnough && entry.isProbed && this.#mayProbe(now, window))
-        probes.push(...startProbes(state, entry, window, owners));
+        probes.push(...this.#startProbes(state, entry, window, owners));
       return { recent, isEnough };
     });
 
-    if (state.services.some((row) => isBooting(state, row))) this.#booting = { bootingAt: now };
+    this.#updateBooting(state, period, entries);
     this.#alone = sumTallies(alone);
-    const tried = sumTallies([this.#alone, ...listTalliesBesideOldTasks(state)]);
+    const tried = weighRefusals(sumTallies([this.#alone, ...listTalliesBesideOldTasks(state)]));
     const { stamp, since } = period;
     return { report: { stamp, since, ...this.#booting, entries, tried }, probes };
   }
@@ -102,7 +118,7 @@ export class SiteWatcher {
 
     const { entries = [] } = state.deployment.baseline ?? {};
     const windows = entries.map((entry) => ({ entry, window: new EntryWindow() }));
-    return { stamp, since: state.now, windows };
+    return { stamp, since: state.now, windows, hasAnswered: false };
   }
 
   /** A verdict needs probes of its own, whatever the early ones have shown. */
@@ -113,33 +129,49 @@ export class SiteWatcher {
     this.#urgency = urgency;
   }
 
+  /** A version may have dropped a port. Once the site answers, any listener will do. */
+  #updateBooting(state: DeploymentState, period: Period, entries: readonly EntryReport[]): void {
+    period.hasAnswered ||= entries
+      .filter((_, at) => period.windows[at]?.entry.wasUp)
+      .every(({ recent, isEnough }) => isEnough && answers(recent));
+    const isBooting = state.services
+      .flatMap((row) => listBootingTasks(state, row))
+      .some(({ status }) => !period.hasAnswered || !status.listens?.length);
+    if (isBooting) this.#booting = { bootingAt: state.now };
+  }
+
   #mayProbe(now: number, window: EntryWindow): boolean {
     if (this.#urgency === "none" || !window.hasRoomForProbes()) return false;
     if (this.#urgency === "due" || window.probedAt === undefined) return true;
     return now - window.probedAt >= EARLY_PROBE_MS;
   }
-}
 
-/** Probes one task of each version. A rollback waits only for the first round, so that is larger. */
-function startProbes(
-  { view, now, deployment }: DeploymentState,
-  entry: SiteEntry,
-  window: EntryWindow,
-  owners: readonly Service[],
-): readonly SiteProbeOrder[] {
-  const count = deployment.observed?.pending && window.probedAt === undefined ? FAILURES_MIN : 1;
-  window.probedAt = now;
+  /** Probes one task of each version. The first round is larger if a rollback waits for it. */
+  #startProbes(
+    { view, now, deployment }: DeploymentState,
+    entry: SiteEntry,
+    window: EntryWindow,
+    owners: readonly Service[],
+  ): readonly SiteProbeOrder[] {
+    const count = deployment.observed?.pending && window.probedAt === undefined ? FAILURES_MIN : 1;
+    window.probedAt = now;
 
-  const serving = owners.flatMap((service) => listServingTasks(view, service));
-  if (serving.length === 0) window.failProbes(count);
+    const serving = owners.flatMap((service) => listServingTasks(view, service));
+    if (serving.length === 0) window.failProbes(count);
 
-  const byVersion = new Map(serving.map((task) => [`${task.serviceId} ${task.taskIndex}`, task]));
-  return [...byVersion.values()].flatMap((task) =>
-    buildProbeOrders(task, entry, count).map((order) => ({
-      ...order,
-      done: window.startProbe(task.taskIndex),
-    })),
-  );
+    const byVersion = new Map(serving.map((task) => [`${task.serviceId} ${task.taskIndex}`, task]));
+    return [...byVersion.values()].flatMap((task) =>
+      buildProbeOrders(task, entry, count).map((order) => {
+        const finish = window.startProbe(task.taskIndex);
+        const done = ({ outcome: first, page = first }: ProbeResult): void => {
+          const outcome = entry.isPageProbed ? page : first;
+          finish(outcome);
+          this.#trials.addProbe(task.id, tallyProbe(outcome));
+        };
+        return { ...order, done };
+      }),
+    );
+  }
 }
 
 /** True if further requests would not change the picture. */

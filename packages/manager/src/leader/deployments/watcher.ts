@@ -2,7 +2,7 @@
  * Gathers the evidence about running deployments that is not in the store: requests, probes and
  * checks of volumes. One instance lasts for as long as one leader polls the nodes.
  */
-import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
+import type { EntryCounts } from "@skein/common/api/site";
 import type { Service } from "@skein/common/model/service";
 import type { EntryReport, SiteReport } from "@skein/common/model/site";
 import { getStepIndex, isSupervised, type Stack } from "@skein/common/model/stack";
@@ -10,7 +10,7 @@ import type { Command } from "../../store/command.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { type Counters, needsEvidence, TrialCounter } from "../orchestrator/trial-counter.ts";
-import { failsMostly, tallyProbe } from "../orchestrator/trial-evidence.ts";
+import { failsMostly, weighRefusals } from "../orchestrator/trial-evidence.ts";
 import { type DeploymentState, type ObserverContext, observeDeployment } from "./observe.ts";
 import { listUncheckedServices } from "./obstacles.ts";
 import { type SiteProbeOrder, SiteWatcher } from "./site-watcher.ts";
@@ -72,34 +72,32 @@ export class DeploymentWatcher {
 
       const index = getStepIndex(state.deployment);
       const known = earlier.get(stack.id);
-      const fresh = { index, site: new SiteWatcher(), reportAt: 0, checksVolumes: false };
+      const fresh = {
+        index,
+        site: new SiteWatcher(this.#trials),
+        reportAt: 0,
+        checksVolumes: false,
+      };
       const watch = known?.index === index ? known : fresh;
       this.#watches.set(stack.id, watch);
-      this.#watchSite(state, watch, counts, effects);
+      watchSite(state, watch, counts, effects);
       checkVolumes(state, watch, effects);
     }
     return effects;
   }
+}
 
-  #watchSite(
-    state: DeploymentState,
-    watch: Watch,
-    counts: NodeCounts,
-    effects: WatchEffects,
-  ): void {
-    const { report, probes } = watch.site.poll(state, counts.entries);
-    for (const order of probes) {
-      const done = (outcome: ProbeOutcome): void => {
-        order.done(outcome);
-        this.#trials.addProbe(order.probe.taskId, tallyProbe(outcome));
-      };
-      effects.probes.push({ ...order, done });
-    }
-
-    if (!needsReport(state, watch, report)) return;
-    watch.reportAt = state.now + REPORT_MS;
-    effects.commands.push(buildReport(state, { site: report }));
-  }
+function watchSite(
+  state: DeploymentState,
+  watch: Watch,
+  counts: NodeCounts,
+  effects: WatchEffects,
+): void {
+  const { report, probes } = watch.site.poll(state, counts.entries);
+  effects.probes.push(...probes);
+  if (!needsReport(state, watch, report)) return;
+  watch.reportAt = state.now + REPORT_MS;
+  effects.commands.push(buildReport(state, { site: report }));
 }
 
 function needsReport(
@@ -119,8 +117,9 @@ function mayChangeVerdict(
   old: EntryReport | undefined,
 ): boolean {
   if (isEnough !== old?.isEnough) return true;
-  if (old.recent.requests === 0) return recent.requests > 0;
-  return failsMostly(recent) || failsMostly(old.recent);
+  const [now, before] = [weighRefusals(recent), weighRefusals(old.recent)];
+  if (before.requests === 0) return now.requests > 0;
+  return failsMostly(now) || failsMostly(before);
 }
 
 function checkVolumes(state: DeploymentState, watch: Watch, effects: WatchEffects): void {

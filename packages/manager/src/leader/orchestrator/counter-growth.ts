@@ -34,8 +34,9 @@ export class CounterGrowth<Row extends Counters> {
 function measureGrowth(row: Counters, last: Counters = {}): Growth {
   // Counters start again when a worker restarts.
   const grown = (key: keyof Counters): number => Math.max(0, (row[key] ?? 0) - (last[key] ?? 0));
+  const [failures, denied, missing] = [grown("failed"), grown("denied"), grown("missing")];
   return {
-    tally: { requests: grown("answered") + grown("failed"), failures: grown("failed") },
+    tally: { requests: grown("answered") + failures, failures, denied, missing },
     responses: {
       requests: Math.max(grown("requests"), grown("errors")),
       failures: grown("errors"),

@@ -106,7 +106,8 @@ function checkRunning(view: ClusterView, service: Service, at: SlotState, task: 
     const steadyAt = runningSince + (failures >= FAILURES_MAX ? RESTART_STABLE_MS : steadyMs);
     return { state: "ready", steadyAt };
   }
-  if (listensOnWrongAddress(status)) return blocked("wrong-address", task, status.warning ?? "");
+  if (listensOnWrongAddress(view, service, task))
+    return blocked("wrong-address", task, status.warning ?? "");
   const reason = status.warning ?? `${taskName(task)} is not in rotation yet`;
   const why = { cause: "not-serving", reason, taskId: task.id } as const;
   const isExpected = status.warning === undefined || service.spec.updateDeadlineMs !== undefined;

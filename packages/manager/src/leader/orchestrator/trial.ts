@@ -20,7 +20,7 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isReplacementInDoubt } from "./prefetch.ts";
 import { isServingOrBusy, isTaskWanted, type SlotState } from "./slot-state.ts";
-import { describeEvidence, isClearlyWorse, isRepair } from "./trial-evidence.ts";
+import { describeEvidence, findTrialRefusal, isClearlyWorse, isRepair } from "./trial-evidence.ts";
 import { getServingSince, hasFailed, isUnfinished, type SlotProgress } from "./update-phase.ts";
 
 /** Enough for a rollback to check the volumes and to probe the site. */
@@ -60,11 +60,19 @@ export function decideTrial(
   // Nobody counted requests while there was no leader, so a new leader starts again.
   const start = Math.max(getTrialStart(service, trial, settledSince), leaderSince);
   const until = storeTime(start + trial.durationMs);
-  return until > now ? { kind: "wait", until } : { kind: "end" };
+  if (until > now) return { kind: "wait", until };
+
+  // Refusals are judged only now, because some servers answer 404 until their app has loaded.
+  return findTrialRefusal(trial.evidence) ? { kind: "fail", task } : { kind: "end" };
 }
 
 function getTrialStart({ traffic }: Service, trial: Trial, servingSince: number[]): number {
   return Math.max(Math.min(...servingSince), trial.since, traffic?.since ?? 0);
+}
+
+/** True if the version on trial answers 401 or 403. A rollback could then remove a new login. */
+export function isDeniedOnTrial({ trial }: Service): boolean {
+  return isTrialOpen(trial) && findTrialRefusal(trial.evidence) === "denied";
 }
 
 export function isOnTrial({ trial, taskIndex }: Service, task: Task | undefined): boolean {

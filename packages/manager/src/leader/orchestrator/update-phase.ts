@@ -7,12 +7,7 @@
  */
 
 import type { Service, UpdateStatus } from "@skein/common/model/service";
-import {
-  hasWarningCode,
-  isLostWithMachine,
-  type Task,
-  type TaskStatus,
-} from "@skein/common/model/task";
+import { hasWarningCode, isLostWithMachine, type Task } from "@skein/common/model/task";
 import { isTerminal, TASK_STATES } from "@skein/common/model/task-state";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { type StoreTime, storeTime } from "@skein/common/time";
@@ -28,6 +23,7 @@ import { ADDRESS_COOLDOWN_MS } from "../../store/limits.ts";
 import { isTaskUpToDate } from "../../store/task-version.ts";
 import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
+import { isOpeningOldPorts } from "../deployments/old-ports.ts";
 import { isFirstRefusal } from "../scheduler/disk-room.ts";
 import { countSpareAttempts } from "../scheduler/joined-machines.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
@@ -98,7 +94,7 @@ export function getUpdatePhase(
   if (isOver) return { kind: "settled", since: storeTime(task.stateSince) };
   if (isServingOrBusy(task)) return { kind: "settled", since: getServingSince(task) };
 
-  const until = getDeadline(service, state, task);
+  const until = getDeadline(view, service, state, task);
   if (until > now) return { kind: "waiting", until };
   // A task that got stuck in an earlier attempt is replaced when the user resends the update.
   return isCurrentAttempt(service, task) ? { kind: "failed", task } : { kind: "stale" };
@@ -165,10 +161,10 @@ export function getServingSince({ servingSince, runningSince, stateSince }: Task
   return storeTime(servingSince ?? runningSince ?? stateSince);
 }
 
-function getDeadline(service: Service, state: SlotState, task: Task): StoreTime {
+function getDeadline(view: ClusterView, service: Service, state: SlotState, task: Task): StoreTime {
   // A task that leaves the rotation late in a long trial gets its time to return, too.
   const trialMs = task.servingSince === undefined ? 0 : (service.trial?.durationMs ?? 0);
-  const own = task.stateSince + trialMs + getTimeoutMs(service, task);
+  const own = task.stateSince + trialMs + getTimeoutMs(view, service, task);
   const cooldownMs = task.status.state === "new" ? ADDRESS_COOLDOWN_MS : 0;
   return storeTime(Math.max(own, getHeldDeadline(state, task)) + cooldownMs);
 }
@@ -186,21 +182,26 @@ function getHeldDeadline({ slot, others }: SlotState, { status }: Task): number 
 }
 
 /** How long a task may be in its state before the update has failed (O8). */
-function getTimeoutMs({ spec }: Service, { status, spec: { process } }: Task): number {
+function getTimeoutMs(view: ClusterView, service: Service, task: Task): number {
+  const { spec } = service;
+  const { status } = task;
   if (TASK_STATES[status.state] <= TASK_STATES.pending) return UPDATE_PENDING_MS_MAX;
-  const { health } = process;
+  const { health } = task.spec.process;
   if (status.state === "starting" && health !== undefined) {
     const checksMs = health.retries * (health.intervalMs + health.timeoutMs);
     return health.startPeriodMs + checksMs + UPDATE_HEALTH_MARGIN_MS;
   }
   if (status.state !== "running") return UPDATE_START_MS_MAX;
   if (spec.updateDeadlineMs !== undefined) return spec.updateDeadlineMs;
-  return listensOnWrongAddress(status) ? UPDATE_WRONG_PORT_MS_MAX : UPDATE_ROTATION_MS_MAX;
+  return listensOnWrongAddress(view, service, task)
+    ? UPDATE_WRONG_PORT_MS_MAX
+    : UPDATE_ROTATION_MS_MAX;
 }
 
 /** True if the task listens on the wrong address or found its port taken. Waiting will not help. */
-export function listensOnWrongAddress(status: TaskStatus): boolean {
-  return hasWarningCode(status, "wrong-address") || hasWarningCode(status, "port-taken");
+export function listensOnWrongAddress(view: ClusterView, service: Service, task: Task): boolean {
+  if (hasWarningCode(task.status, "port-taken")) return true;
+  return hasWarningCode(task.status, "wrong-address") && !isOpeningOldPorts(view, service, task);
 }
 
 /** Before command version 16, only this start of its reason shows the cause `deadline`. */

@@ -45,7 +45,7 @@ import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fi
 import { findMajorityMargin, type MajorityMargin } from "./majority.ts";
 import { type ReplaceableSlots, selectReplaceable, type UpdateContext } from "./replaceable.ts";
 import { earlierDeadline, isServingOrBusy, listSlotStates, type SlotState } from "./slot-state.ts";
-import { decideTrial } from "./trial.ts";
+import { decideTrial, isDeniedOnTrial } from "./trial.ts";
 import { describeEvidence } from "./trial-evidence.ts";
 import { createServiceCache, decideChangedServices } from "./unchanged-services.ts";
 import { getUpdateConfig, isRollback, isUpdateRunning } from "./update-config.ts";
@@ -290,7 +290,8 @@ function stopUpdate(
     const message = `rollback paused ${because}`;
     return setStatus(service, { ...status, state: "rollback_paused", message });
   }
-  if (action === "rollback" && service.previousSpec && !isPreviousUnproven(view, service)) {
+  const mayRollBack = !isPreviousUnproven(view, service) && !isDeniedOnTrial(service);
+  if (action === "rollback" && service.previousSpec && mayRollBack) {
     const message = `update rolled back ${because}`;
     return setStatus(service, { ...status, state: "rollback_started", message }, true);
   }

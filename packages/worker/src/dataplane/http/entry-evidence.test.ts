@@ -40,6 +40,15 @@ describe("evidence per port and domain", () => {
     entries.responded(now, send(visit), status, false);
   const read = () => entries.read(now)[0];
 
+  it("counts a refusal of a page that has succeeded, once for each client", () => {
+    respond(404);
+    respond(200);
+    for (const status of [401, 403, 404, 429]) respond(status);
+    for (let retry = 0; retry < 3; retry += 1) respond(404, { client: "bot" });
+    expect(read()).to.include({ answered: 1, failed: 0, denied: 2, missing: 2 });
+    expect(read()?.minutes).to.deep.equal({ requests: 1, failures: 0, denied: 2, missing: 2 });
+  });
+
   it("reports a port with the protocol auto only once a task has spoken HTTP", () => {
     entries.failed(now, send());
     expect(entries.read(now)).to.deep.equal([]);

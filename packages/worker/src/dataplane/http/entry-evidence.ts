@@ -7,10 +7,11 @@
  */
 import type { EntryCounts } from "@skein/common/api/site";
 import { HTTPS_PORT } from "@skein/common/model/domain";
-import type { RequestTally } from "@skein/common/model/trial";
+import type { Refusal, RequestTally } from "@skein/common/model/trial";
 import type { PortRoute, RouteKey } from "../balancer.ts";
 import type { RequestHead } from "./http-head.ts";
 import { RequestEvidence, type TaskEvidence, type WatchedRequest } from "./request-evidence.ts";
+import { ServedPages } from "./served-pages.ts";
 
 /** How long an entry's recent requests are remembered. */
 export const ENTRY_HISTORY_MS = 300_000;
@@ -20,10 +21,8 @@ const INTERVAL_MS = 10_000;
 const HOST_LENGTH_MAX = 259;
 
 /** An entry's totals before the first request of an interval. */
-interface Mark {
+interface Mark extends Pick<TaskEvidence, "answered" | "failed" | Refusal> {
   readonly interval: number;
-  readonly answered: number;
-  readonly failed: number;
 }
 
 interface Entry {
@@ -47,6 +46,7 @@ export interface EntryRequest {
 }
 
 export class EntryEvidence {
+  readonly pages = new ServedPages();
   /** Each entry takes the place of a task. */
   readonly #evidence = new RequestEvidence();
   readonly #entries = new Map<string, Entry>();
@@ -83,16 +83,25 @@ export class EntryEvidence {
     this.#evidence.sent(now, watched);
   }
 
-  /** With `isWarmingUp`, the status is an early 503 of its task. */
-  responded(now: number, request: EntryRequest, status: number, isWarmingUp: boolean): void {
+  /** With `isWarmingUp`, the status is an early 503 of its task. Returns how it refused a page. */
+  responded(
+    now: number,
+    request: EntryRequest,
+    status: number,
+    isWarmingUp: boolean,
+  ): Refusal | undefined {
     const { entry, host, watched } = request;
     entry.hasResponse = true;
-    if (isWarmingUp) return this.#evidence.dismiss(watched);
-    if (status >= 500) return this.failed(now, request);
+    if (isWarmingUp) this.#evidence.dismiss(watched);
+    else if (status >= 500) this.failed(now, request);
+    if (status >= 500) return undefined;
 
+    const { method, target } = watched.identity;
+    const refusal = this.pages.record(now, { port: entry.name.port, host, method, target }, status);
     markInterval(now, request);
-    this.#evidence.responded(now, watched, status);
+    this.#evidence.responded(now, watched, status, refusal);
     if (status < 400 && host !== entry.lastGoodHost) rememberHost(entry, host);
+    return refusal;
   }
 
   /** The request has found no task, or its last task has failed it. */
@@ -132,10 +141,10 @@ export class EntryEvidence {
       const isHttp = hasResponse || route.options.protocol === "http";
       if (counts === undefined || !isHttp) return [];
 
-      const { answered, failed, stalled } = counts;
+      const { answered, failed, denied, missing, stalled } = counts;
       const minutes = tallySince(now - ENTRY_HISTORY_MS + INTERVAL_MS, marks, counts);
       const seconds = tallySince(now - INTERVAL_MS, marks, counts);
-      return [{ answered, failed, stalled, minutes, seconds, ...name }];
+      return [{ answered, failed, denied, missing, stalled, minutes, seconds, ...name }];
     });
   }
 
@@ -175,8 +184,8 @@ function markInterval(now: number, { entry: { marks }, watched }: EntryRequest):
   const interval = Math.floor(now / INTERVAL_MS);
   if (interval <= (marks.at(-1)?.interval ?? -Infinity)) return;
 
-  const { answered, failed } = watched.counts;
-  marks.push({ interval, answered, failed });
+  const { answered, failed, denied, missing } = watched.counts;
+  marks.push({ interval, answered, failed, denied, missing });
   if (marks.length > ENTRY_HISTORY_MS / INTERVAL_MS) marks.shift();
 }
 
@@ -185,7 +194,9 @@ function tallySince(time: number, marks: readonly Mark[], totals: TaskEvidence):
   const first = Math.floor(time / INTERVAL_MS);
   const before = marks.find(({ interval }) => interval >= first) ?? totals;
   const failures = totals.failed - before.failed;
-  return { requests: totals.answered - before.answered + failures, failures };
+  const [denied, missing] = [totals.denied - before.denied, totals.missing - before.missing];
+  const requests = totals.answered - before.answered + failures;
+  return { requests, failures, ...(denied + missing > 0 && { denied, missing }) };
 }
 
 function rememberHost(entry: Entry, host: string): void {

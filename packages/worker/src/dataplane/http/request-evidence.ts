@@ -4,8 +4,10 @@
  * includes those that a retry has hidden from the client.
  *
  * A failure is a repeat if the same client's previous request for that method and path failed too,
- * on any task. Repeats are not counted, because one client's retries are not independent.
+ * on any task. Repeats are not counted, because one client's retries are not independent. The
+ * same holds for a refusal (served-pages.ts).
  */
+import type { Refusal } from "@skein/common/model/trial";
 import { ArraySet, type ArraySetMember } from "../array-set.ts";
 import { hashText } from "../balancing-policies.ts";
 
@@ -34,6 +36,8 @@ export interface TaskEvidence {
   readonly firstRequestAt: number;
   answered: number;
   failed: number;
+  denied: number;
+  missing: number;
   stalled: number;
 }
 
@@ -57,7 +61,15 @@ export class RequestEvidence {
     const { service, task } = identity;
     let counts = this.#tasks.get(task);
     if (counts === undefined) {
-      counts = { service, firstRequestAt: now, answered: 0, failed: 0, stalled: 0 };
+      counts = {
+        service,
+        firstRequestAt: now,
+        answered: 0,
+        failed: 0,
+        denied: 0,
+        missing: 0,
+        stalled: 0,
+      };
       this.#tasks.set(task, counts);
     }
     return { identity, counts, sentAt: Infinity, state: "open", position: 0 };
@@ -70,11 +82,12 @@ export class RequestEvidence {
     this.#waiting.add(request);
   }
 
-  responded(now: number, request: WatchedRequest, status: number): void {
+  responded(now: number, request: WatchedRequest, status: number, refusal?: Refusal): void {
     if (request.state === "judged") return;
     if (status >= 500 && !isWarmingUp(now, request, status)) return this.failed(now, request);
 
     this.dismiss(request);
+    if (refusal && !this.#remember(now, request)) request.counts[refusal] += 1;
     if (status >= 400) return;
     request.counts.answered += 1;
     if (this.#failures.size > 0) this.#failures.delete(hashRequest(request.identity));

@@ -126,6 +126,8 @@ export class RequestMetrics {
 const EVIDENCE_METRICS = [
   ["answered", "skein_task_answered_total", "counter", "HTTP responses below 400."],
   ["failed", "skein_task_failed_total", "counter", "HTTP requests that the task failed."],
+  ["denied", "skein_task_denied_total", "counter", "401 and 403 for pages that succeeded before."],
+  ["missing", "skein_task_missing_total", "counter", "404 for pages that succeeded before."],
   ["stalled", "skein_task_stalled", "gauge", "HTTP requests that have waited for 5 s."],
 ] as const;
 

@@ -213,7 +213,7 @@ export class DataPlaneHost {
     if (query.kind === "read-entries") {
       return post({ entries: this.#ingress.entries.read(clock.now()), ...answer });
     }
-    void this.#siteProber.probe(query.probe).then((outcome) => post({ outcome, ...answer }));
+    void this.#siteProber.probe(query.probe).then((result) => post({ result, ...answer }));
   }
 
   #reportPorts(): void {

@@ -3,10 +3,10 @@ import {
   ENTRY_COUNTS_PATH,
   type EntryCounts,
   entryCountsResponseSchema,
-  type ProbeOutcome,
+  type ProbeResult,
+  probeResultSchema,
   SITE_PROBE_PATH,
   type SiteProbe,
-  siteProbeResponseSchema,
 } from "@skein/common/api/site";
 import type { NodeId } from "@skein/common/ids";
 import { SITE_PROBE_TIMEOUT_MS } from "@skein/common/limits";
@@ -23,7 +23,7 @@ const COUNTS_ABORT_MS = 5000;
 const COUNTS_RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 /** The probe's own timeout, and a second to reach its node. */
 const PROBE_QUERY_TIMEOUT_MS = SITE_PROBE_TIMEOUT_MS + 1000;
-/** The response is one word. */
+/** The response is two words. */
 const PROBE_RESPONSE_BYTES_MAX = 4096;
 
 /** The counts of the ready nodes, by node id. A node that is too old or silent is left out. */
@@ -54,7 +54,7 @@ export async function probeTask(
   backend: ApiBackend,
   nodeId: NodeId,
   probe: SiteProbe,
-): Promise<ProbeOutcome> {
+): Promise<ProbeResult> {
   const request = requestNode(backend, nodeId, {
     method: "POST",
     path: SITE_PROBE_PATH,
@@ -64,8 +64,8 @@ export async function probeTask(
     bytesMax: PROBE_RESPONSE_BYTES_MAX,
   });
   const body = await waitForBody(request, PROBE_QUERY_TIMEOUT_MS);
-  const response = decodeWith(siteProbeResponseSchema, body);
-  return response.ok ? response.value.outcome : "unknown";
+  const response = decodeWith(probeResultSchema, body);
+  return response.ok ? response.value : { outcome: "unknown" };
 }
 
 /** Undefined after an error or a timeout. A signal does not end a request that still dials. */

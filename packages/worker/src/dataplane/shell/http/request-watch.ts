@@ -72,11 +72,10 @@ export class RequestWatch {
     const { request, task } = this.#attempt;
     const { evidence, entries } = this.#context;
     const now = this.#context.now();
-    evidence.responded(now, request, status);
+    const isEarly = isWarmingUp(now, request, status);
+    const refusal = this.#atEntry && entries.responded(now, this.#atEntry, status, isEarly);
+    evidence.responded(now, request, status, refusal);
     if (status >= 500) this.#context.submit({ kind: "server-error", taskId: task });
-    if (this.#atEntry) {
-      entries.responded(now, this.#atEntry, status, isWarmingUp(now, request, status));
-    }
     this.#attempt = undefined;
     this.#atEntry = undefined;
   }
