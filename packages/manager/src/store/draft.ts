@@ -263,7 +263,7 @@ export class StoreDraft {
       this.view.networkAddressHolder(address) !== undefined ||
       (withheld.get(parseAddress(address) ?? 0) ?? 0) > after;
     if (wanted !== undefined) {
-      if (isHeld(wanted) || !isAllocatable(network, wanted, time)) {
+      if (isHeld(wanted) || !isAllocatable(network, wanted)) {
         return fail(`address ${wanted} is not free`);
       }
       this.#leased.set(wanted, id);

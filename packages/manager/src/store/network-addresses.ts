@@ -155,14 +155,12 @@ export function getNetworkAllocatableRange({
   return getAllocatableRange({ ...spec, subnet, gateway });
 }
 
-/** Whether the address may be allocated, provided that nothing holds it (N2, N3). */
-export function isAllocatable(network: OverlayNetwork, address: string, now: number): boolean {
+/** Whether the address may be allocated, unless it is held or cools down (N3). */
+export function isAllocatable(network: OverlayNetwork, address: string): boolean {
   const value = parseAddress(address);
   if (value === undefined || formatAddress(value) !== address) return false;
   const { first, last, barred } = getNetworkAllocatableRange(network);
-  const host = value - (parseSubnet(network.subnet)?.base ?? 0);
-  const isCooling = listQuarantinedAddresses(network, now).some((entry) => entry.host === host);
-  return value >= first && value <= last && !barred.has(value) && !isCooling;
+  return value >= first && value <= last && !barred.has(value);
 }
 
 export interface AddressLease {

@@ -133,7 +133,7 @@ async function doctor(flags: GlobalFlags): Promise<void> {
   if (findings.length > 0) process.exitCode = 1;
   if (flags.json === true) return printJson(audit);
   const rows = audit.networks.map((network) => [
-    network.name,
+    network.removed ? `${network.name} (removed)` : network.name,
     [network.subnet, network.subnet6].filter(Boolean).join(", "),
     ...[network.tasks, network.services, network.resting, network.free].map(String),
     String(network.containers ?? 0),
