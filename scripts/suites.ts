@@ -131,6 +131,7 @@ const ONLY_LONG = [
   "test/images/bad-cases.test.ts", // test/images/registry.test.ts, and image-store.test.ts
   "test/images/exec-hangup.test.ts", // disconnect.test.ts, test/integration/containers.test.ts
   "test/hosts/new-addresses.test.ts", // test/sim/address-changes.test.ts
+  "test/images/frozen-disk.test.ts", // test/images/node-failures.test.ts
   "test/integration/scale.test.ts", // test/failures/task-lost.test.ts
   "test/kernel/local-cluster.test.ts", // test/kernel/planes.test.ts, test/cli/full/life.test.ts
   "test/kernel/reach-upgrade.test.ts", // test/kernel/reach.test.ts, and test/released

@@ -11,6 +11,7 @@
  *   L5. A layer's notes are written before it is renamed. An image is complete when each layer
  *       with notes has its patch (layer-patch.ts), which is empty if nothing needs correcting.
  */
+
 import { createHash } from "node:crypto";
 import { existsSync, promises as fs, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -18,10 +19,12 @@ import type { WritePriority } from "@skein/common/disk-policy";
 import type { ImageConfig } from "@skein/common/image/config";
 import type { BlobDescriptor, ImageManifest } from "@skein/common/image/manifest";
 import type { Clock } from "@skein/common/io/clock";
+import { tryWrite } from "@skein/common/system/fs/background-writes";
 import { type Eviction, requireRoom } from "@skein/common/system/fs/disk-space";
 import { removeTree, setAside } from "@skein/common/system/fs/remove-tree";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
+import { requireWorkingDisk } from "@skein/common/system/fs/slow-disk";
 import {
   decodeImageConfig,
   decodeImageManifest,
@@ -145,6 +148,7 @@ export class ImageLayerCache {
   /** Forgets these images, and renames the layers that no other needs. It must not await (L2). */
   #setAside(images: readonly string[]): readonly string[] {
     if (this.held().includes(ALL_IMAGES)) return [];
+    if (images.length > 0) requireWorkingDisk();
 
     const needed = new Set<string>();
     for (const name of this.#list(CONFIGS)) {
@@ -189,6 +193,7 @@ export class ImageLayerCache {
     makeSearchableDirectory(this.#directory);
     for (const name of [CONFIGS, LAYERS])
       await fs.mkdir(join(this.#directory, name), { recursive: true, mode: 0o700 }); // L3
+    await tryWrite(this.#directory);
     // Write the configuration first, so that the sweep keeps the layers of a failed fetch.
     replaceFile(configPath(this.#directory, digest), bytes.toString("utf8"));
     await mapLayersConcurrently(layers, (blob, at) => {

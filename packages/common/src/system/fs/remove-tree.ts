@@ -8,6 +8,7 @@
  *   T3. Memory, descriptors, threads and processes do not grow with the files or the trees.
  *   T4. A removal creates nothing, so it works on a full disk.
  */
+
 import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -18,6 +19,7 @@ import { startBackground, waitForSuccess } from "../process/background.ts";
 import { wrapInUserNamespace } from "../process/id-map.ts";
 import { readProcFileShared } from "../process/proc-file.ts";
 import { deleteEntries } from "./delete-entries.ts";
+import { requireWorkingDisk } from "./slow-disk.ts";
 
 /** No release takes such a name for a volume, a copy, a task, a layer or a bundle. */
 export const TRASH_PREFIX = ".incoming-";
@@ -79,6 +81,7 @@ export async function resumeRemovals(directory: string, log?: Log): Promise<void
 export function setAside(path: string): string {
   requireNoMount(path);
   if (isTrash(path)) return path;
+  requireWorkingDisk();
 
   const trash = join(dirname(path), `${TRASH_PREFIX}${randomUUID()}`);
   try {

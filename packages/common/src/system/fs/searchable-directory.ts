@@ -1,4 +1,4 @@
-import { chmodSync, mkdirSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /**
@@ -7,6 +7,8 @@ import { dirname, resolve } from "node:path";
  */
 export function makeSearchableDirectory(path: string): void {
   const last = resolve(path);
+  // On a frozen file system, mkdir blocks even for a directory that exists.
+  if (existsSync(last)) return;
   const first = mkdirSync(last, { recursive: true, mode: 0o711 });
   if (first === undefined) return;
   for (let at = last; at.startsWith(first); at = dirname(at)) chmodSync(at, 0o711);

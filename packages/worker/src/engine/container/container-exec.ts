@@ -59,8 +59,10 @@ export function buildCrunExecCommand(
     ...buildExecUlimitCommands(launch.ulimits),
     'exec "$@"',
   ];
+  // `crun` calls mkdir on it. With the dot that fails at once, even on a frozen file system.
+  const state = `${join(container, CRUN_STATE_DIRECTORY)}/.`;
   const crun = [
-    ...[findHostTool("crun"), ...CRUN_GLOBAL_ARGS, join(container, CRUN_STATE_DIRECTORY)],
+    ...[findHostTool("crun"), ...CRUN_GLOBAL_ARGS, state],
     ...["exec", "--process", "/proc/self/fd/9"],
     ...(terminal ? ["--pid-file", `${path}.pid`] : []),
     CRUN_CONTAINER_ID,
