@@ -1,5 +1,5 @@
 /**
- * A manager and a worker, each on a loop disk of its own, which is frozen and later turns read-only.
+ * A manager and a worker, each on its own loop disk, which is frozen and later turns read-only.
  * The test touches only the file systems that it has made.
  */
 import { execFileSync, spawnSync } from "node:child_process";

@@ -1,4 +1,4 @@
-/** A node whose disk hangs or is read-only, in a simulated cluster. world/failed-disks.ts checks. */
+/** A node whose disk hangs or is read-only, in a simulated cluster (world/failed-disks.ts). */
 import { startCluster, tryManagerDisk, tryWorkerDisk } from "./world/failed-disks.ts";
 import { World } from "./world/world.ts";
 

@@ -115,5 +115,5 @@ export const VOLUME_CHANGES_MS_MAX = 3000;
 /** The delay that stands for `skein slow --disk hang`. No timer can wait longer. */
 export const DISK_HANG_MS = 2 ** 31 - 1;
 
-/** The threads of libuv in a node's processes. Writes that hang can hold more than the usual four. */
+/** The threads of libuv in a node's processes. Hung writes can hold more than the usual four. */
 export const NODE_THREAD_POOL = { UV_THREADPOOL_SIZE: "12" } as const;

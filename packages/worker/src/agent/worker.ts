@@ -10,7 +10,7 @@ import { type EffectHost, type EffectTiming, StateMachineDriver } from "@skein/c
 import type { TaskId } from "@skein/common/ids";
 import type { Disk, DiskError } from "@skein/common/io/disk";
 import type { LinkAcceptor, LinkPath, Listener } from "@skein/common/io/network";
-import { MACHINE_FAULTS_MAX, type MachineFault } from "@skein/common/model/machine-fault";
+import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import { isTerminal } from "@skein/common/model/task-state";
@@ -127,7 +127,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   readonly #volumeJobs: JobRunner | undefined;
   readonly #volumeGuard: VolumeStartGuard;
   readonly #writes: WriteWatch;
-  readonly #writeGuard: WriteGuard;
+  readonly #writeGuard = new WriteGuard(this, (event) => this.#fromEngine(event));
   readonly #restarts: RestartHost;
   readonly #gate: PeerGate;
   readonly #gossip: GossipHost;
@@ -155,6 +155,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   constructor(deps: WorkerDeps) {
     this.#deps = deps;
     const { config, clock, disk, log, metrics } = deps;
+    const wall = () => clock.wall();
     this.#ingress = new IngressState(deps);
     if (deps.holdsSession) this.#heldDial = () => undefined;
     const options: AgentOptions = {
@@ -164,17 +165,15 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       managers: config.managers,
       defaults: deps.taskDefaults,
       random: deps.random,
-      wall: () => clock.wall(),
-      describe: () => this.#describe(),
+      wall,
+      describe: () => this.#writes.addFault(deps.describe()),
       startsMax: deps.startsMax,
       restartsLocally: deps.restartsLocally ?? true,
     };
     const { agent, machine } = createRecordedAgent(options, deps.recording?.recorder);
     this.#agent = agent;
     this.#driver = new StateMachineDriver(machine, this, clock);
-    this.#engine = new LeasedEngine(deps, this.#agent, (request) =>
-      this.#links.requestLeases(request),
-    );
+    this.#engine = new LeasedEngine(deps, agent, (request) => this.#links.requestLeases(request));
     this.volumeReporter = deps.volumeDisk && new VolumeReporter(deps.volumeDisk, clock);
     this.#volumeGuard = new VolumeStartGuard({
       agent,
@@ -184,7 +183,6 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
       deliver: (event) => this.#fromEngine(event),
     });
     this.#writes = new WriteWatch(deps, (fault) => this.#writesChanged(fault));
-    this.#writeGuard = new WriteGuard(agent, (event) => this.#fromEngine(event));
     const submit = (input: AgentInput): void => this.#submit(input);
     const filtered = filterRemovals(deps, config.managers);
     this.#gate = new PeerGate(filtered, {
@@ -212,7 +210,6 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     });
     this.search = this.#createSearch();
     this.tailer = new LogTailer({ disk, clock, log });
-    const wall = (): number => clock.wall();
     this.#logs = new LogServer({ disk, clock, log, metrics, wall, tailer: this.tailer });
   }
 
@@ -454,15 +451,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     );
   }
 
-  #describe(): NodeDescription {
-    const description = this.#deps.describe();
-    const { fault } = this.#writes;
-    if (fault === undefined) return description;
-    const faults = [fault, ...(description.faults ?? [])].slice(0, MACHINE_FAULTS_MAX);
-    return { ...description, faults };
-  }
-
-  /** The leader learns of the fault first, so that it places the tasks that are given up elsewhere. */
+  /** The leader learns of the fault first, so that it places given-up tasks elsewhere. */
   #writesChanged(fault: MachineFault | undefined): void {
     this.#deps.log.write(fault ? "error" : "info", fault?.problem ?? "its disk takes writes again");
     this.#deps.writesChanged?.(fault !== undefined);

@@ -7,7 +7,8 @@
  */
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Disk, DiskError, DiskFile } from "@skein/common/io/disk";
-import type { MachineFault } from "@skein/common/model/machine-fault";
+import { MACHINE_FAULTS_MAX, type MachineFault } from "@skein/common/model/machine-fault";
+import type { NodeDescription } from "@skein/common/model/node";
 import { describeWriteFault } from "@skein/common/model/write-fault";
 
 /** Time is counted in ticks, so that a pause of this process is not taken for one of the disk. */
@@ -42,6 +43,13 @@ export class WriteWatch {
     return this.#fault;
   }
 
+  /** The fault comes first, so that no other displaces it. */
+  addFault(description: NodeDescription): NodeDescription {
+    if (this.#fault === undefined) return description;
+    const faults = [this.#fault, ...(description.faults ?? [])].slice(0, MACHINE_FAULTS_MAX);
+    return { ...description, faults };
+  }
+
   start(): void {
     this.#timer = this.#deps.clock.after(TICK_MS, () => {
       this.start();
@@ -54,7 +62,7 @@ export class WriteWatch {
     this.#timer?.cancel();
   }
 
-  /** Takes the result of a synced write. A lack of space or of descriptors is not the disk's fault. */
+  /** Takes the result of a synced write. A lack of space or of descriptors is no fault. */
   record(error: DiskError | undefined): void {
     const isShortage =
       error?.code === "no-space" || /EMFILE|ENFILE|ENOMEM/.test(error?.message ?? "");

@@ -64,7 +64,7 @@ async function replace(path: string, bytes: Buffer, isSynced: boolean): Promise<
   if (isSynced) await syncPath(dirname(path));
 }
 
-/** Resolves to the error of a trial write. Right after one that worked, a synchronous one is safe. */
+/** Resolves to the error of a trial write. A synchronous write right after it rarely blocks. */
 export function tryWrite(directory: string): Promise<string | undefined> {
   const path = `${directory}/.write-probe-${process.pid}`;
   return fs

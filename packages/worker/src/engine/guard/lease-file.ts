@@ -1,6 +1,6 @@
 /**
- * The file `lease` in a singleton's directory passes the deadline from the agent to the guard. Where
- * possible it is a link to a file in memory, so that a renewal needs no disk.
+ * The file `lease` in a singleton's directory passes the deadline from the agent to the guard.
+ * Where possible it is a link to a file in memory, so that a renewal needs no disk.
  */
 import {
   closeSync,
