@@ -1,17 +1,21 @@
 /** Finds the service that fails a deployment, and puts the failure into words. */
 import type { SpecRollout } from "@skein/common/api/rollout";
 import type { DeploymentFailure } from "@skein/common/model/stack";
+import { isTrialOpen } from "@skein/common/model/trial";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { DEPLOYMENT_BLOCKED_MS_MAX } from "../../limits.ts";
 import { getSlotsRollout } from "../orchestrator/rollout-spec.ts";
 import { isServingOrBusy } from "../orchestrator/slot-state.ts";
+import { isOnTrial } from "../orchestrator/trial.ts";
 import { UPDATE_MONITOR_MS_DEFAULT } from "../orchestrator/update-config.ts";
+import { explainUpdateFailure, hasFailed } from "../orchestrator/update-phase.ts";
 import { getBackendPorts } from "./backends.ts";
 import { isPublished, listDependencies } from "./changes.ts";
 import { describeEntry, type EntryEvidence } from "./judge-site.ts";
 import { type DeploymentState, isUnfinished, type ServiceProgress } from "./observe.ts";
 import { listEntryOwners } from "./site-entries.ts";
-import { listServingTasks } from "./versions.ts";
+import { listResults } from "./stored.ts";
+import { listOldTasks, listServingTasks } from "./versions.ts";
 
 /** Replaces DEPLOYMENT_BLOCKED_MS_MAX where only another file helps. */
 const MISCONFIGURED_MS_MAX = 10_000;
@@ -82,6 +86,27 @@ export function describeServiceFailure(row: ServiceProgress): DeploymentFailure 
     ...(taskId && { taskId }),
     ...((updateStatus?.cause === "requests" || hasLasted) && { cause: "trial" }),
   };
+}
+
+/** The services that a rollback has kept with their trial paused, and whose old tasks serve. */
+export function listPausedTrials(state: DeploymentState): readonly ServiceProgress[] {
+  return [...state.services, ...state.leaving].filter((row) => {
+    const { updateStatus, trial } = row.service;
+    const isKept = listResults(state).some((it) => it.isKept && it.service === row.change.name);
+    const isPaused = isKept && updateStatus?.state === "paused" && isTrialOpen(trial);
+    return isPaused && row.rollsBack && listOldTasks(state.view, row).length > 0;
+  });
+}
+
+/** No update watches a paused trial, so its crashed task would be restarted for ever. */
+export function findPausedCrash(state: DeploymentState): DeploymentFailure | undefined {
+  for (const { change, service, tasks } of listPausedTrials(state)) {
+    const task = tasks.find((it) => isOnTrial(service, it) && hasFailed(it));
+    if (task === undefined) continue;
+    const reason = `its new version failed: ${explainUpdateFailure(task).reason}`;
+    return { service: change.name, reason: reason.slice(0, SHORT_TEXT_MAX), taskId: task.id };
+  }
+  return undefined;
 }
 
 /** True if a user has withdrawn a service of the site. The site's errors then fail nothing. */

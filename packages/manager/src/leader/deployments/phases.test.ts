@@ -1,7 +1,15 @@
 /** The ways between the phases of a deployment. */
+import { isSupervised } from "@skein/common/model/stack";
 import { expect } from "chai";
 import { program, shop } from "../../api/stack/small-stack.testing.ts";
-import { app, DATA, NOWHERE, PAUSES, Stack } from "../../api/stack/watched-stack.testing.ts";
+import {
+  app,
+  DATA,
+  NOWHERE,
+  PAUSES,
+  START_FIRST,
+  Stack,
+} from "../../api/stack/watched-stack.testing.ts";
 import type { Command } from "../../store/command.ts";
 import { type Phase, readPhase } from "./phases.ts";
 
@@ -59,6 +67,38 @@ describe("the phases of a deployment", () => {
       expect(stack.finish().phases).to.deep.equal(phases);
     });
   }
+
+  describe("with a service that is kept and paused", () => {
+    /** The trial of web v2 has begun, and worker v1 is gone, when the migration of v3 fails. */
+    function pause(): Stack {
+      const describeShop = (version: number) => {
+        const { web = {}, ...rest } = shop(version);
+        return { ...rest, web: { ...web, ...START_FIRST }, worker: program(version) };
+      };
+      const stack = new Stack().release(describeShop(1));
+      stack.deploy(describeShop(2));
+      stack.end("migrate", "complete");
+      stack.advance(15_000);
+      stack.deploy({ ...describeShop(3), worker: program(2) });
+      stack.end("migrate", "failed");
+      expect(stack.undo("web")).to.include("its update is paused");
+      return stack;
+    }
+
+    it("roll it back if its new task crashes within the trial's length", () => {
+      const stack = pause();
+      stack.advance(19_000);
+      stack.converge();
+      expect(stack.crash("web").finish().versions("web")).to.equal("v1,v1,v1");
+      expect(stack.undo("web")).to.equal("returned");
+    });
+
+    it("end after the trial's length, and leave it paused", () => {
+      const stack = pause().finish();
+      expect(stack.view.stacks.list().some(isSupervised)).to.equal(false);
+      expect(stack.undo("web")).to.include("its update is paused");
+    });
+  });
 
   it("stay at running while the superseded one is rolled back", () => {
     const stack = new TracedStack().release(shop(1));

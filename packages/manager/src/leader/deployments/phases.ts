@@ -43,8 +43,10 @@ import {
   describeServiceFailure,
   describeSiteFailure,
   findFailedService,
+  findPausedCrash,
   isSiteWithdrawn,
   listDeadlines,
+  listPausedTrials,
 } from "./failures.ts";
 import { judgeSite, mayHaveNewLogin, type SiteVerdict } from "./judge-site.ts";
 import { isUnfinished, observeDeployment, type Supervision } from "./observe.ts";
@@ -160,10 +162,12 @@ function spareLogin(state: Supervision, failure: DeploymentFailure): Step {
   });
 }
 
-/** The kept services that finish their update may still fail. The others cannot. */
+/** A kept service may still fail. If its update is paused, only a crash during its trial counts. */
 function superviseRollback(state: Supervision): Step {
   const failed = findFailedService(state);
   if (failed?.rollsBack) return startRollback(state, describeServiceFailure(failed));
+  const crash = findPausedCrash(state);
+  if (crash) return startRollback(state, crash);
   if (failed) return buildOutcome(state, {});
 
   // If nothing has changed, nothing warms up, and the user waits only to hear if the site is down.
@@ -172,6 +176,11 @@ function superviseRollback(state: Supervision): Step {
   if (shouldGoForward(state, verdict)) return planForward(state);
   if (verdict.kind === "failed" && isFinishing)
     return startRollback(state, describeSiteFailure(state, verdict.entry).failure);
+
+  const { at = 0 } = state.deployment.rollback ?? {};
+  const until = listPausedTrials(state).map(({ service }) => at + (service.trial?.durationMs ?? 0));
+  if (verdict.kind === "passed" && until.some((time) => time > state.now))
+    return { kind: "wait", until };
   return endWithVerdict(state, verdict);
 }
 
