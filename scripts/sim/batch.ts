@@ -2,7 +2,13 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { describeCounts, type SeedReport, sumCounts, zeros } from "../../test/sim/report.ts";
+import {
+  describeCounts,
+  type SeedReport,
+  sumCounts,
+  sumExcuses,
+  zeros,
+} from "../../test/sim/report.ts";
 import { bundle } from "../../test/support/bundle.ts";
 import type { SimulationKind } from "./kinds.ts";
 import type { FromWorker, ToWorker } from "./worker.ts";
@@ -117,7 +123,9 @@ export function describeReports(reports: readonly Report[]): string {
   const events = total(reports, (report) => report.events);
   const operations = total(reports, (report) => report.operations);
   const head = `${seconds} virtual seconds, ${events} events, ${operations} operations`;
-  return `${head}; ${describeCounts(sumCounts(reports))}`;
+  const excuses = describeCounts(sumExcuses(reports));
+  const tail = excuses === "" ? "" : `; excuses: ${excuses}`;
+  return `${head}; ${describeCounts(sumCounts(reports))}${tail}`;
 }
 
 function total(reports: readonly Report[], of: (report: Report) => number): number {

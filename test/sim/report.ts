@@ -14,6 +14,8 @@ export interface SeedReport {
   /** The clients' answered reads plus their writes. */
   readonly operations: number;
   readonly counts: Counts;
+  /** How often each exception to the checks was used. A zero is no fault here. */
+  readonly excuses?: Counts;
 }
 
 /** A failed seed, with its trace up to the failure. `cause` is the check that failed. */
@@ -42,6 +44,10 @@ export function sumCounts(reports: readonly Pick<SeedReport, "counts">[]): Count
 /** The kinds of event that never occurred. */
 export function zeros(counts: Counts): readonly string[] {
   return Object.keys(counts).filter((kind) => counts[kind] === 0);
+}
+
+export function sumExcuses(reports: readonly Pick<SeedReport, "excuses">[]): Counts {
+  return sumCounts(reports.map(({ excuses = {} }) => ({ counts: excuses })));
 }
 
 export function describeCounts(counts: Counts): string {

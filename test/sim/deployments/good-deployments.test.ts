@@ -8,7 +8,7 @@ import { repeat, type Visit } from "./ingress.ts";
 import { describeFile, getPort, type Scenario, SHAPES, SimPrograms } from "./shapes.ts";
 import { SmallSite } from "./small-site.ts";
 
-const DEPLOYMENTS = IS_LONG ? 10_000 : 100;
+const DEPLOYMENTS = Number(process.env["SKEIN_GOOD_DEPLOYMENTS"] ?? (IS_LONG ? 10_000 : 100));
 const NODES = ["n1", "n2", "n3"];
 const POLICIES = ["prefer-local", "round-robin", "least-connections", "source-hash"];
 /** The site has visitors for this long before the deployment. */
@@ -18,11 +18,20 @@ const LONG_POLL_MS = 25_000;
 /** `outside`: something fails that the cluster does not run, such as another company's API. */
 type Outage = "none" | "database" | "node" | "outside";
 
+/** No rule can tell this from a bad version, so it has a bound of its own. */
+const AMBIGUOUS = "an outside outage, and no old task to compare";
+const CAUSES: Readonly<Record<Outage, string>> = {
+  outside: "an outside outage, beside old tasks",
+  database: "a crash of the stack's database",
+  node: "a lost node",
+  none: "no outage",
+};
+
 interface Result {
   readonly seed: number;
   readonly outcome: "succeeded" | "left in place" | "undone";
-  /** An outside outage hit a site that had no old task to compare. */
-  readonly isAmbiguous: boolean;
+  /** The trouble that the run had, apart from errors and delays that both versions share. */
+  readonly cause: string;
   readonly isSeen: boolean;
 }
 
@@ -109,25 +118,33 @@ function runDeployment(seed: number): Result {
   return {
     seed,
     outcome: failure ? failed : "succeeded",
-    isAmbiguous: outage === "outside" && scenario.shape.ours === undefined,
+    cause: outage === "outside" && scenario.shape.ours === undefined ? AMBIGUOUS : CAUSES[outage],
     isSeen: seen?.state === "answers",
   };
+}
+
+function describeResults(title: string, results: readonly Result[]): string {
+  const count = (outcome: Result["outcome"]): number =>
+    results.filter((result) => result.outcome === outcome).length;
+  const failures = `${count("undone")} undone and ${count("left in place")} left in place`;
+  return `    ${title}: ${failures}, of ${results.length}`;
 }
 
 describe("good deployments in the simulator", function () {
   this.timeout(this.timeout() + DEPLOYMENTS * 500);
 
-  it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs`, () => {
+  it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs, and 4 % with ${AMBIGUOUS}`, () => {
     const results = Array.from({ length: DEPLOYMENTS }, (_, at) => runDeployment(at + 1));
-    const failed = results.filter(({ outcome }) => outcome !== "succeeded");
-    const wrong = failed.filter(({ isAmbiguous }) => !isAmbiguous);
-    const undone = wrong.filter(({ outcome }) => outcome === "undone").length;
-    const ambiguous = results.filter(({ isAmbiguous }) => isAmbiguous).length;
-    console.log(`    ${undone} were undone, and ${wrong.length - undone} failed in place`);
-    console.log(`    ${failed.length - wrong.length} of ${ambiguous} ambiguous outages failed one`);
+    console.log(describeResults("in all", results));
+    for (const cause of [AMBIGUOUS, ...Object.values(CAUSES)]) {
+      const own = results.filter((result) => result.cause === cause);
+      console.log(describeResults(`with ${cause}`, own));
+    }
 
-    const seeds = wrong.map(({ seed }) => seed);
+    const failed = results.filter(({ outcome }) => outcome !== "succeeded");
+    const seeds = failed.flatMap(({ seed, cause }) => (cause === AMBIGUOUS ? [] : seed));
     expect(seeds, `seeds ${seeds}`).to.have.length.of.at.most(DEPLOYMENTS / 500);
+    expect(failed.length, "with the ambiguous ones").to.be.at.most(DEPLOYMENTS / 25);
     expect(results.filter(({ isSeen }) => isSeen)).to.have.length.above(DEPLOYMENTS * 0.7);
   });
 });

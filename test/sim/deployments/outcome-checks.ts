@@ -1,4 +1,7 @@
-/** What a round's commands must have led to: each repeated rollback, and the stack at rest. */
+/**
+ * What a round's commands must have led to: each repeated rollback, and the stack at rest.
+ * excuses.ts has the exceptions.
+ */
 import { assert, must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
@@ -7,14 +10,8 @@ import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-stat
 import { isDeepEqual } from "@skein/manager/store/compare";
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
-import {
-  isAbout,
-  isChosen,
-  isDuringTrial,
-  isKeptPaused,
-  isLeaving,
-  writesStack,
-} from "./round-facts.ts";
+import type { ExcuseLedger } from "./excuses.ts";
+import { isDuringTrial, isLeaving, writesStack } from "./round-facts.ts";
 import type { ServerRole } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";
 import {
@@ -65,7 +62,7 @@ export interface RestState {
   readonly versions: ShopVersions;
   readonly processes: readonly RunSpec[];
   readonly startTimes: ReadonlyMap<TaskId, number>;
-  readonly hasLostMigration: boolean;
+  readonly excuses: ExcuseLedger;
 }
 
 export function checkRest(state: RestState): void {
@@ -85,7 +82,7 @@ export function checkRest(state: RestState): void {
   });
 
   const written = attempts[lastWrite];
-  if (written && !later.some(isLeaving)) checkGoodWrite(state, written, revisions);
+  if (written) checkGoodWrite(state, written, revisions);
 }
 
 function listServices({ view }: RestState, role: ServerRole): readonly Service[] {
@@ -94,10 +91,12 @@ function listServices({ view }: RestState, role: ServerRole): readonly Service[]
 
 /** One service has the role, and all its replicas run its version, which is good. */
 function checkRole(state: RestState, role: ServerRole): void {
-  const { attempts, versions, processes } = state;
+  const { excuses, versions, processes } = state;
   const services = listServices(state, role);
-  const isRemoved = attempts.some((row) => row.action.kind === "remove" && isAbout(row, role));
-  if (isRemoved && services.length === 0) return;
+  if (services.length === 0) {
+    excuses.require({ kind: "a service is missing", role }, `no service has the role ${role}`);
+    return;
+  }
   assert(services.length === 1, () => `${services.length} services have the role ${role}`);
 
   const service = must(services[0], "a service");
@@ -105,22 +104,17 @@ function checkRole(state: RestState, role: ServerRole): void {
   const version = readVersion(spec.task);
   assert(held === undefined, () => `a change of ${role} is still held`);
 
-  const running = processes.filter(({ env }) => env["ROLE"] === role).map(({ env }) => env["V"]);
-  if (isKeptPaused(state.view, service)) {
-    const good = running.filter((row) => versions.getBadRole(Number(row)) !== role);
-    const isServed = good.length >= Math.max(1, countReplicas(spec) - 1);
-    assert(isServed, () => `${role} is paused with [${running}]`);
-    return;
-  }
-
+  const running = processes.flatMap(({ env }) => (env["ROLE"] === role ? Number(env["V"]) : []));
   if (versions.getBadRole(version) === role) {
-    const mayStay = isChosen(attempts, role, version) || versions.isExcused(version);
-    assert(mayStay, () => `faulty v${version} of ${role} stays`);
+    const breach = { kind: "a faulty version stays", role, version, service, running } as const;
+    excuses.require(breach, `faulty v${version} of ${role} stays`);
     return;
   }
 
-  const wanted = Array.from({ length: countReplicas(spec) }, () => String(version));
-  assert(isDeepEqual(running, wanted), () => `${role} runs [${running}], and not [${wanted}]`);
+  const wanted = Array.from({ length: countReplicas(spec) }, () => version);
+  if (isDeepEqual(running, wanted)) return;
+  const message = `${role} runs [${running}], and not [${wanted}]`;
+  excuses.require({ kind: "other versions run", service, running }, message);
 }
 
 function replaces(next: Attempt, earlier: Attempt): boolean {
@@ -145,13 +139,12 @@ function checkChangeByHand(
     assert(outcome === "failed", () => `after "${action.kind}" on trial, it is ${outcome}`);
   }
 
-  // A held change replaces an update, which warns of that. A rename replaces the whole service.
-  const service = before && state.view.services.get(before.id);
-  if (service === undefined || service.removed || before?.held || service.job) return;
-  assert(
-    isInForce(state, attempt, service),
-    () => `"${action.kind}" of ${service.spec.name} is lost`,
-  );
+  if (before === undefined) return;
+  const service = state.view.services.get(before.id);
+  const isRemoved = service === undefined || service.removed === true;
+  if (isRemoved ? action.kind === "remove" : isInForce(state, attempt, service)) return;
+  const message = `"${action.kind}" of ${before.spec.name} is lost`;
+  state.excuses.require({ kind: "a change by hand is lost", attempt }, message);
 }
 
 function isInForce(state: RestState, attempt: Attempt, { id, spec }: Service): boolean {
@@ -168,8 +161,6 @@ function isInForce(state: RestState, attempt: Attempt, { id, spec }: Service): b
         .filter(({ taskId }) => state.view.tasks.get(taskId)?.serviceId === id)
         .every(({ taskId }) => (state.startTimes.get(taskId) ?? 0) >= at);
     default:
-      // A rollback that stays on the new version shares its fate.
-      if (!isLeaving(attempt)) return true;
       return (
         command?.kind === "update-service" &&
         readVersion(command.spec.task) === readVersion(spec.task)
@@ -180,22 +171,28 @@ function isInForce(state: RestState, attempt: Attempt, { id, spec }: Service): b
 /** The last deployment or rollback succeeds if its version is good, whatever ran beside it. */
 function checkGoodWrite(
   state: RestState,
-  { action, command }: Attempt,
+  attempt: Attempt,
   revisions: readonly StackRevision[],
 ): void {
+  const { action, command } = attempt;
   const compose = command?.kind === "write-stack" ? command.revision?.compose : undefined;
   const version = readRevisionVersion({ compose: must(compose, "a revision") });
-  if (state.versions.getBadRole(version) !== undefined || state.hasLostMigration) return;
+  if (state.versions.getBadRole(version) !== undefined) return;
 
   const last = must(revisions.at(-1), "a revision");
   const failure = revisions.findLast((row) => row.failure)?.failure;
-  const hasSucceeded = last.outcome === "succeeded" && last.compose === compose;
-  assert(hasSucceeded, () => `${action.kind} of good v${version}: ${JSON.stringify(failure)}`);
+  if (last.outcome !== "succeeded" || last.compose !== compose) {
+    const message = `${action.kind} of good v${version}: ${JSON.stringify(failure)}`;
+    state.excuses.require({ kind: "a good version fails" }, message);
+    return;
+  }
 
-  // A rollback that follows an automatic one leaves the kept services alone.
-  if (action.kind === "stack rollback" && revisions.at(-2)?.outcome !== "superseded") return;
-  for (const { spec } of [...listServices(state, "web"), ...listServices(state, "worker")]) {
-    const found = readVersion(spec.task);
-    assert(found === version, () => `v${version} succeeded, but ${spec.name} has v${found}`);
+  // checkChangeByHand covers the services that got another version afterwards.
+  const later = state.attempts.slice(state.attempts.indexOf(attempt)).filter(isLeaving);
+  for (const service of [...listServices(state, "web"), ...listServices(state, "worker")]) {
+    const found = readVersion(service.spec.task);
+    if (found === version || later.some((row) => row.service?.id === service.id)) continue;
+    const message = `v${version} succeeded, but ${service.spec.name} has v${found}`;
+    state.excuses.require({ kind: "a service lacks the version", service, attempt }, message);
   }
 }

@@ -1,7 +1,10 @@
+import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
-import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";
+import { describeCounts, type SeedReport, sumCounts, sumExcuses, zeros } from "../report.ts";
 import { listSeeds } from "../seeds.ts";
+import { EXCUSE_EXAMPLES } from "./excuse-examples.ts";
+import { EXCUSES } from "./excuses.ts";
 import { runDeploymentSeed } from "./run-deployment-seed.ts";
 
 const SEEDS = listSeeds({ count: IS_LONG ? 60 : 2, variable: "SKEIN_DEPLOYMENT_SEEDS" });
@@ -18,12 +21,27 @@ describe("commands and faults during a deployment, simulated", () => {
   if (IS_LONG) {
     it("reach every situation", () => {
       console.log(`      ${describeCounts(sumCounts(reports))}`);
+      console.log(`      excuses: ${describeCounts(sumExcuses(reports))}`);
       expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
     });
 
     it("give the same trace for the same seed", () => {
       const first = reports[0] ?? runDeploymentSeed({ seed: 1 });
       expect(runDeploymentSeed({ seed: first.seed }).trace).to.deep.equal(first.trace);
+    });
+  }
+});
+
+describe("the excuses of the deployment simulator", () => {
+  it("each have a row in the manual", () => {
+    const manual = new URL("../../../docs/reference/deployments.md", import.meta.url);
+    const rows = [...readFileSync(manual, "utf8").matchAll(/^\| (.+?) \|/gm)].map(([, it]) => it);
+    expect(EXCUSES.filter(({ row }) => !rows.includes(row))).to.deep.equal([]);
+  });
+
+  for (const [name, { round, ...run }] of IS_LONG ? Object.entries(EXCUSE_EXAMPLES) : []) {
+    it(`are all needed: ${name}`, () => {
+      expect(runDeploymentSeed({ ...run, rounds: [round] }).excuses?.[name]).to.be.above(0);
     });
   }
 });

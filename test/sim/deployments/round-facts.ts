@@ -1,11 +1,9 @@
 /** What a round's attempts and their results mean for the checks. */
-import type { Service } from "@skein/common/model/service";
-import { findLastFailure } from "@skein/common/model/stack";
+import { must } from "@skein/common/assert";
 import { isTrialOpen } from "@skein/common/model/trial";
-import type { ClusterView } from "@skein/manager/store/view";
 import type { Action } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";
-import { readVersion } from "./shop-versions.ts";
+import { readRevisionVersion } from "./shop-versions.ts";
 import type { Role } from "./sim-shop.ts";
 
 export function hasAction(attempts: readonly Attempt[], ...kinds: Action["kind"][]): boolean {
@@ -18,6 +16,12 @@ export function isAbout({ action }: Attempt, role: Role): boolean {
 
 export function writesStack({ command }: Attempt): boolean {
   return command?.kind === "write-stack";
+}
+
+/** The version in the file that the attempt has written. */
+export function readWrittenVersion({ command }: Attempt): number {
+  const revision = command?.kind === "write-stack" ? command.revision : undefined;
+  return readRevisionVersion(must(revision, "a revision"));
 }
 
 /** True if the action takes its service out of a running deployment. */
@@ -35,25 +39,8 @@ export function isDuringTrial({ service, revision }: Attempt): boolean {
   return revision?.outcome === "deploying" && isTrialOpen(service?.trial) && !service.held;
 }
 
-/** A kept service that depends on the failed one pauses, and its old tasks get the traffic. */
-export function isKeptPaused(view: ClusterView, { spec, updateStatus }: Service): boolean {
-  const { undo = [] } = findLastFailure(view.stacks.list()[0]?.revisions ?? []) ?? {};
-  const isKept = undo.some((row) => row.service === spec.name && row.isKept);
-  return isKept && updateStatus?.state === "paused";
-}
-
 /** True if no working site was there to compare with. A running deployment passes its own on. */
 export function lacksBaseline(attempt: Attempt): boolean {
   const isInherited = attempt.revision?.outcome === "deploying";
   return writesStack(attempt) && attempt.isSiteDown && !isInherited;
-}
-
-/** True if the operator's own command may have put this faulty version in force, or left it so. */
-export function isChosen(attempts: readonly Attempt[], role: Role, version: number): boolean {
-  return attempts.some((attempt) => {
-    const { action, command } = attempt;
-    if (!isAbout(attempt, role) || command?.kind !== "update-service") return false;
-    if (action.kind === "scale") return action.replicas === 0;
-    return command.rollback && readVersion(command.spec.task) === version;
-  });
 }

@@ -15,6 +15,7 @@ import { SimRandom } from "../sim-random.ts";
 import { SafetyChecks as ClusterChecks } from "../world/checks.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
+import type { ExcuseLedger } from "./excuses.ts";
 import { checkRepeatedRollback, checkRest } from "./outcome-checks.ts";
 import { isDuringTrial, isLeaving } from "./round-facts.ts";
 import { drawRound, drawShape, type Round, type ShopShape, type Step } from "./rounds.ts";
@@ -73,13 +74,15 @@ export function runDeploymentSeed(options: DeploymentSeedOptions): SeedReport {
   }
 
   const operations = rounds.flat().length;
-  const { counts } = run;
-  return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
+  const { counts, excuses } = run;
+  const size = { events: clock.ran(), virtualMs: clock.now(), operations };
+  return { seed, trace, ...size, counts, excuses: excuses.counts };
 }
 
 class DeploymentRun {
   readonly shop: SimShop;
   readonly counts = Object.fromEntries(SITUATIONS.map((name) => [name, 0]));
+  readonly excuses: ExcuseLedger;
   readonly #versions: ShopVersions;
   readonly #operator: ShopOperator;
   readonly #safety: SafetyChecks | undefined;
@@ -93,6 +96,7 @@ class DeploymentRun {
     });
     this.#operator = new ShopOperator(this.shop, this.#versions);
     this.#safety = new SafetyChecks(this.shop, this.#operator, this.#versions);
+    this.excuses = this.#safety.excuses;
   }
 
   start(): void {
@@ -145,7 +149,7 @@ class DeploymentRun {
       versions: this.#versions,
       processes: world.workers.flatMap(({ machine }) => machine.running().map(({ spec }) => spec)),
       startTimes: this.#safety?.startTimes ?? new Map(),
-      hasLostMigration: this.#safety?.hasLostMigration() ?? false,
+      excuses: this.excuses,
     });
   }
 

@@ -1,8 +1,9 @@
 /**
- * What must hold throughout a round. Each check runs at every event that could break it.
+ * What must hold throughout a round. Each check runs at every event that could break it, and
+ * excuses.ts has the exceptions.
  *
  *   - Two singletons never run at once, whatever their names.
- *   - Only a forced restart or a drain of its own node stops a migration.
+ *   - Nothing stops a migration.
  *   - No version starts before its migration has succeeded.
  *   - Until a migration has ended, deploying stops no server and costs no request.
  *   - A faulty version takes at most one slot from a good one, goes back soon, and never succeeds.
@@ -14,29 +15,21 @@ import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-stat
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
+import { ExcuseLedger, type FaultyVersion, type RoundFacts } from "./excuses.ts";
 import { repeat } from "./ingress.ts";
-import { hasAction, isAbout, isChosen, isKeptPaused, lacksBaseline } from "./round-facts.ts";
 import { TRIAL_MS } from "./rounds.ts";
-import { findService, type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
-import {
-  countReplicas,
-  readRevisionVersion,
-  readRole,
-  readVersion,
-  type ShopVersions,
-} from "./shop-versions.ts";
+import { type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
+import { readRevisionVersion, readRole, readVersion, type ShopVersions } from "./shop-versions.ts";
 import type { Role, SimShop } from "./sim-shop.ts";
 
 /** A trial, and the time in which a rollback collects its evidence. */
 const VERDICT_MS_MAX = TRIAL_MS + 8000;
-/** Covers a reboot, an election and a singleton's lease. */
-const RECOVERY_MS_MAX = 40_000;
-const CRASH_LOOP_STARTS = 3;
 const STOP_MS_MAX = 400;
 
 export class SafetyChecks {
   /** When each task's process began. */
   readonly startTimes = new Map<TaskId, number>();
+  readonly excuses: ExcuseLedger;
   readonly #shop: SimShop;
   readonly #operator: ShopOperator;
   readonly #versions: ShopVersions;
@@ -45,12 +38,14 @@ export class SafetyChecks {
   readonly #badSince = new Map<number, number>();
   /** The version of each slot's task, and whether it took the slot from a good version. */
   #slots = new Map<string, { readonly version: number; readonly isTaken: boolean }>();
-  /** The migrations that a drain has stopped. */
-  readonly #drained = new Set<TaskId>();
+  /** The versions of the web service that have run with no other beside them. */
+  readonly #loners = new Set<number>();
   /** By revision number. */
   readonly #outcomes = new Map<number, string | undefined>();
   /** The role and version of each process that began, and was not stopped: "web 1". */
   readonly #starts = new Map<TaskId, string>();
+  /** That of the manager which has applied the most. */
+  #view: ClusterView | undefined;
   #index = 0;
   #round: { readonly migrations: number; readonly lost: number } | undefined;
 
@@ -58,9 +53,13 @@ export class SafetyChecks {
     this.#shop = shop;
     this.#operator = operator;
     this.#versions = versions;
+    this.excuses = new ExcuseLedger(
+      () => this.#readFacts(),
+      (line) => shop.world.note(line),
+    );
 
     const random = shop.random.fork("stops");
-    for (const [worker, { machine }] of shop.world.workers.entries()) {
+    for (const { machine } of shop.world.workers) {
       const { began } = machine;
       machine.began = (spec) => {
         began?.(spec);
@@ -70,8 +69,7 @@ export class SafetyChecks {
         prepare: () => undefined,
         start: () => undefined,
         getStopMs: (spec) => {
-          if (machine.processes.get(spec.taskId)?.state === "running")
-            this.#checkStop(spec, worker);
+          if (machine.processes.get(spec.taskId)?.state === "running") this.#checkStop(spec);
           return random.below(STOP_MS_MAX);
         },
       };
@@ -85,22 +83,32 @@ export class SafetyChecks {
 
   beginRound(): void {
     this.#round = { migrations: this.#migrations.length, lost: this.#shop.lost };
+    this.excuses.beginRound();
   }
 
   endRound(): void {
     this.#round = undefined;
   }
 
-  hasLostMigration(): boolean {
-    return this.#migrations
-      .slice(this.#round?.migrations)
-      .some(({ isLost, spec }) => isLost || this.#drained.has(spec.taskId));
+  #readFacts(): RoundFacts {
+    const starts = [...this.#starts.values()];
+    return {
+      now: this.#shop.world.clock.now(),
+      attempts: this.#operator.attempts,
+      revisions: this.#view?.stacks.list()[0]?.revisions ?? [],
+      versions: this.#versions,
+      hasLostMigration: this.#migrations.slice(this.#round?.migrations).some((row) => row.isLost),
+      isSiteDown: this.#shop.isDown,
+      hasRunAlone: (version) => this.#loners.has(version),
+      countStarts: (role, version) => starts.filter((row) => row === `${role} ${version}`).length,
+    };
   }
 
   /** For each log entry, on the manager that applies it first. */
   checkStore(view: ClusterView): void {
     if (view.index <= this.#index) return;
     this.#index = view.index;
+    this.#view = view;
 
     for (const revision of view.stacks.list()[0]?.revisions ?? []) {
       if (this.#outcomes.get(revision.number) === revision.outcome) continue;
@@ -111,11 +119,12 @@ export class SafetyChecks {
         `revision ${number}, v${version}: ${outcome} ${JSON.stringify(failure)}`,
       );
 
-      const isLeftInPlace = outcome === "failed" && !revision.failure?.undo;
-      if (outcome === "succeeded" || isLeftInPlace) this.#excuseCrashes(view, version);
-
-      const isWrong = outcome === "succeeded" && this.#mustFail(version);
-      assert(!isWrong, () => `revision ${number} succeeded with faulty v${version}`);
+      const role = this.#versions.getBadRole(version);
+      if (outcome !== "succeeded" || role === undefined) continue;
+      this.excuses.require(
+        { kind: "a faulty version succeeds", ...findVersion(view, role, version) },
+        `revision ${number} succeeded with faulty v${version}`,
+      );
     }
     this.#checkSlots(view);
   }
@@ -134,10 +143,14 @@ export class SafetyChecks {
     }
 
     const taken = [...this.#slots.values()]
-      .filter(({ version, isTaken }) => isTaken && this.#mustGoBack("web", version))
+      .filter(({ version, isTaken }) => isTaken && this.#versions.getBadRole(version) === "web")
       .map(({ version }) => version);
-    const twice = taken.find((version, at) => taken.indexOf(version) < at);
-    assert(twice === undefined, () => `faulty v${twice} of web got past its trial slot`);
+    for (const version of taken.filter((row, at) => taken.indexOf(row) < at)) {
+      this.excuses.require(
+        { kind: "a faulty version stays", ...findVersion(view, "web", version) },
+        `faulty v${version} of web got past its trial slot`,
+      );
+    }
   }
 
   #checkStart(spec: RunSpec): void {
@@ -167,7 +180,7 @@ export class SafetyChecks {
     );
   }
 
-  #checkStop({ env, taskId }: RunSpec, worker: number): void {
+  #checkStop({ env, taskId }: RunSpec): void {
     const what = `${env["ROLE"]} v${env["V"]}`;
     this.#shop.world.note(`${what} is stopped: ${taskId}`);
     this.#starts.delete(taskId);
@@ -176,13 +189,7 @@ export class SafetyChecks {
       assert(!this.#isOnlyMigrating(), () => `${what} was stopped before a migration had ended`);
       return;
     }
-    const { attempts } = this.#operator;
-    const isDrained = attempts.some(
-      ({ action }) => action.kind === "drain" && action.worker === worker,
-    );
-    const isForced = attempts.some((attempt) => isAbout(attempt, "migrate"));
-    assert(isDrained || isForced, () => `${what} was cut short`);
-    if (isDrained) this.#drained.add(taskId);
+    this.excuses.require({ kind: "a migration is stopped" }, `${what} was cut short`);
   }
 
   #checkTimes(): void {
@@ -191,51 +198,23 @@ export class SafetyChecks {
     assert(!isClosed, () => "a request failed before a migration had ended");
     if (view === undefined) return;
 
-    const { attempts } = this.#operator;
-    if (hasAction(attempts, "reboot") || attempts.some(lacksBaseline)) this.#excuseErrors();
+    const [only, other] = new Set(this.#shop.listVersions().filter((row) => row.startsWith("web")));
+    if (only !== undefined && other === undefined) this.#loners.add(Number(only.split(" ")[1]));
 
-    const limitMs =
-      VERDICT_MS_MAX + (hasAction(attempts, "reboot", "election") ? RECOVERY_MS_MAX : 0);
     for (const [version, since] of this.#badSince) {
       const role = must(this.#versions.getBadRole(version), "a faulty role");
-      const service = listActiveServices(view).find(
-        ({ spec }) => readRole(spec.task) === role && readVersion(spec.task) === version,
-      );
-      if (service === undefined) {
-        this.#badSince.delete(version);
-        continue;
-      }
-      if (role === "migrate" || !this.#mustGoBack(role, version)) continue;
-      if (isKeptPaused(view, service) && !this.#shop.isDown) continue;
-
-      const ms = world.clock.now() - Math.max(since, attempts.at(-1)?.at ?? 0);
-      assert(ms <= limitMs, () => `faulty v${version} of ${role} is in force after ${ms} ms`);
+      const faulty = findVersion(view, role, version);
+      const ms = world.clock.now() - since;
+      if (faulty.service === undefined) this.#badSince.delete(version);
+      else if (role !== "migrate" && ms > VERDICT_MS_MAX) this.#checkOverdue(faulty, ms);
     }
   }
 
-  /** Without an old task to compare with, errors count only if the site and its nodes were up. */
-  #excuseErrors(): void {
-    const running = new Set(this.#shop.listVersions().filter((row) => row.startsWith("web")));
-    for (const version of this.#badSince.keys()) {
-      const isAlone = running.size === 1 && running.has(`web ${version}`);
-      if (isAlone && this.#versions.getProgram("web", version).onRequest)
-        this.#versions.excuse(version);
-    }
-  }
-
-  /** A new or renamed service has no trial, so only a crash loop fails it. */
-  #excuseCrashes(view: ClusterView, version: number): void {
-    const role = this.#versions.getBadRole(version);
-    if (!role || role === "migrate" || !this.#versions.getProgram(role, version).crashesAfterMs)
-      return;
-
-    const service = findService(view, role);
-    const specs = service ? [service, ...(service.history ?? [])] : [];
-    if (!service || specs.some(({ spec }) => readVersion(spec.task) !== version)) return;
-
-    const startsMax = CRASH_LOOP_STARTS * countReplicas(service.spec);
-    const starts = [...this.#starts.values()].filter((row) => row === `${role} ${version}`);
-    if (starts.length <= startsMax) this.#versions.excuse(version);
+  #checkOverdue(faulty: FaultyVersion, ms: number): void {
+    const message = `faulty v${faulty.version} of ${faulty.role} is in force after ${ms} ms`;
+    const late = { overdueMs: ms - VERDICT_MS_MAX, dueMs: VERDICT_MS_MAX };
+    if (this.excuses.maybeExcuse({ kind: "a faulty version stays", ...faulty }, message)) return;
+    this.excuses.require({ kind: "a verdict is late", ...late }, message);
   }
 
   #isOnlyMigrating(): boolean {
@@ -245,15 +224,13 @@ export class SafetyChecks {
     );
     return isDeploying && !this.#migrations.slice(this.#round.migrations).some(hasSucceeded);
   }
+}
 
-  #mustFail(version: number): boolean {
-    return this.#versions.getBadRole(version) !== undefined && !this.#versions.isExcused(version);
-  }
-
-  #mustGoBack(role: Role, version: number): boolean {
-    const isBad = this.#versions.getBadRole(version) === role;
-    return isBad && this.#mustFail(version) && !isChosen(this.#operator.attempts, role, version);
-  }
+function findVersion(view: ClusterView, role: Role, version: number): FaultyVersion {
+  const service = listActiveServices(view).find(
+    ({ spec }) => readRole(spec.task) === role && readVersion(spec.task) === version,
+  );
+  return { role, version, service };
 }
 
 function hasSucceeded({ state, exitCode }: SimTaskProcess): boolean {

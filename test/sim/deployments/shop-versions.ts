@@ -18,7 +18,6 @@ export class ShopVersions {
   newest = 0;
   readonly #shape: ShopShape;
   readonly #deploys = new Map<number, Deploy>();
-  readonly #excused = new Set<number>();
   readonly #names: Record<ServerRole, string> = { web: "web", worker: "worker" };
 
   constructor(shape: ShopShape) {
@@ -35,15 +34,6 @@ export class ShopVersions {
   /** The role whose program is faulty. A version that was set by hand has none. */
   getBadRole(version: number): Role | undefined {
     return this.#deploys.get(version)?.fault?.role;
-  }
-
-  /** Marks a faulty version that the cluster cannot tell from a good one. */
-  excuse(version: number): void {
-    this.#excused.add(version);
-  }
-
-  isExcused(version: number): boolean {
-    return this.#excused.has(version);
   }
 
   getProgram(role: Role, version: number): Program {
