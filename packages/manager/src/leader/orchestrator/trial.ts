@@ -105,7 +105,7 @@ export function describeTrial(
   now: StoreTime,
 ): TrialProgress | undefined {
   const { trial } = service;
-  if (trial === undefined || isAwaitingCutover(service)) return undefined;
+  if (!trial?.durationMs || isAwaitingCutover(service)) return undefined;
   const { durationMs } = trial;
   const seen = describeEvidence(trial.evidence);
   if (trial.ended) return { durationMs, elapsedMs: durationMs, seen, ended: true };
