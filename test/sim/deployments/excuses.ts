@@ -1,7 +1,7 @@
 /**
  * Every exception to the simulator's checks. A check that fails describes its breach, and the run
- * goes on only if a row of this table excuses it. An excuse needs a row in the manual, because users
- * meet the same exception. The report counts how often each one is used.
+ * goes on only if a row of this table excuses it. An excuse needs a row in the manual, because
+ * users meet the same exception. The report counts how often each one is used.
  */
 import { assert } from "@skein/common/assert";
 import type { Service } from "@skein/common/model/service";
@@ -111,7 +111,9 @@ export const EXCUSES = [
   },
   {
     name: "site was down",
-    row: "The site is down when the deployment starts, as during a stop-first restart, and no old task serves",
+    row:
+      "The site is down when the deployment starts, as during a stop-first restart, " +
+      "and no old task serves",
     applies: (breach, facts) =>
       isFaulty(breach) &&
       failsAlone(breach, facts) &&

@@ -87,6 +87,7 @@ type PortChange = Extract<
   DataPlaneInput,
   { kind: "addresses" | "launcher" | "handed-port" | "withdraw" | "port-opened" | "port-failed" }
 >;
+type LinkChange = Extract<DataPlaneInput, { kind: "stream" | "stream-closed" | "link-requests" }>;
 type TaskChange = Extract<DataPlaneInput, { kind: "task" | "task-gone" }>;
 
 export type DataPlaneEffect =
@@ -217,6 +218,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "closed":
       case "upgraded":
         return this.#connections[input.kind](input.id);
+      case "cancel-hedge":
+        return this.#connections.stopConnecting(input.id);
       case "lost":
         return this.#lost(now, input.id);
       case "server-error":
@@ -225,8 +228,6 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "missed":
       case "hedge":
         return this.#connections[input.kind](now, input.id);
-      case "cancel-hedge":
-        return this.#connections.stopConnecting(input.id);
       case "turn":
         return this.#turn(input);
       case "node-silent":
@@ -237,11 +238,9 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "probed":
         return this.#prober.probed(now, input);
       case "stream":
-        return this.#stream(input);
       case "stream-closed":
-        return this.#streamClosed(input.id);
       case "link-requests":
-        return this.#drains.answered(input.link, input.taskId, input.count);
+        return this.#linkChanged(input);
       case "wake":
         return this.#wake(now);
       case "scrape":
@@ -302,8 +301,11 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     return [];
   }
 
-  #streamClosed(id: number): readonly never[] {
-    this.#relayed.delete(id);
+  #linkChanged(input: LinkChange): readonly DataPlaneEffect[] {
+    if (input.kind === "stream") return this.#stream(input);
+    if (input.kind === "link-requests")
+      return this.#drains.answered(input.link, input.taskId, input.count);
+    this.#relayed.delete(input.id);
     return [];
   }
 

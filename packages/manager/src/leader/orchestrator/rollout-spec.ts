@@ -113,9 +113,10 @@ function explainMajorityWait(view: ClusterView, service: Service): Advice | unde
   const flag = hasFeature(view.cluster, "ignoredMajority")
     ? "--ignore-majority"
     : `--update-parallelism ${down.length + 1}`;
+  const update = `skein service update ${flag} ${service.spec.name}`;
   return {
     problem: `the update waits, because it would leave ${left}, which is no majority: ${cause}`,
-    remedy: `bring that replica back, or go on anyway: skein service update ${flag} ${service.spec.name}`,
+    remedy: `bring that replica back, or go on anyway: ${update}`,
   };
 }
 
