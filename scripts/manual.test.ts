@@ -153,6 +153,20 @@ describe("the manual", () => {
     expect(documented).to.have.deep.members(Object.entries(PROBLEM_SEVERITIES));
   });
 
+  it("names the problems of nodes, managers and certificates whose remedy no test runs", () => {
+    const ofServices = /^(task|job|update|crash|requests|authentication|path-unprotected|label)/;
+    const ofData = /^(volume-(?!evicted)|snapshot|standby|retired|offsite|backup|rehearsal|alert)/;
+    const kinds = Object.keys(PROBLEM_SEVERITIES).filter(
+      (kind) => !ofServices.test(kind) && !ofData.test(kind),
+    );
+    const [, section = ""] = read("docs/reference/problems.md").split("no command ends\n");
+    const listed = section.split("\n## ")[0]?.match(/(?<=`)[a-z-]+(?=`)/g) ?? [];
+    // Such a test has the kind at the start of its title.
+    const tests = findFiles("test/**/*.test.ts").map(read).join("\n");
+    const untested = kinds.filter((kind) => !new RegExp(`it\\(["\`]${kind}: `).test(tests));
+    expect(listed).to.have.members(untested);
+  });
+
   it("gives the limits that the code has", () => {
     const files = [...findFiles("packages/**/*limits.ts"), "packages/common/src/disk-policy.ts"];
     const modules: Record<string, unknown>[] = files.map((path) =>

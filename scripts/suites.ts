@@ -388,6 +388,13 @@ const LONG: readonly Definition[] = [
     env: LONG_ENV,
   },
   {
+    name: "remedies",
+    ...REAL,
+    mocha: ["test/remedies/*.test.ts"],
+    needs: ["root", "namespaces"],
+    env: LONG_ENV,
+  },
+  {
     name: "layouts: first steps",
     ...REAL,
     mocha: [LONG_ADVICE, "test/hosts/fault-commands.test.ts", "test/hosts/first-hour.test.ts"],

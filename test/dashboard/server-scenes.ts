@@ -45,7 +45,7 @@ const PROBLEMS: readonly DashboardProblem[] = [
     severity: "warning",
     object: "cluster",
     text: "2 of 3 managers reachable (unreachable: manager-3). If another fails, changes stop.",
-    remedy: "start manager-3, or check the network to 10.0.0.3:2377",
+    remedy: "start manager-3 (on it, run: skein join), or check the network to 10.0.0.3:2377",
   },
 ];
 

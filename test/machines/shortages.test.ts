@@ -6,6 +6,7 @@ import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { findCgroupDirectory } from "@skein/common/system/process/cgroups";
 import { needRoot, skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
+import { followAdvice, type Shell } from "../remedies/follow.ts";
 import { Machine } from "../support/machine.ts";
 import { eventually, until } from "../support/wait.ts";
 
@@ -82,7 +83,7 @@ describe("a machine that runs short", function shortages() {
     await expectProblem("out-of-memory", /service large \(peak .*--limit-memory SIZE large$/);
   });
 
-  it("names a service's zombies, runs others beside it, and keeps a reserve", async () => {
+  it("processes-exhausted: names a service's zombies, runs others beside it, and keeps a reserve", async () => {
     const count = (): number => Number(readFileSync(`${groups[1]}/pids.current`, "utf8"));
     await create("leaky", ["perl", "-e", ZOMBIES]);
     await expectProblem("processes-exhausted", /--limit-pids N leaky$/);
@@ -92,7 +93,9 @@ describe("a machine that runs short", function shortages() {
     await until(DEADLINE_MS, "both have all that they can get", () => count() > PROCESSES - 100);
     expect(count()).to.be.below(PROCESSES - 30);
 
-    await machine.request("DELETE /services/leaky");
-    await until(DEADLINE_MS, "its processes are free", () => count() < PROCESSES / 2);
+    const sh: Shell = async (line) => (await machine.skein(...line.split(" ").slice(1))).text;
+    await machine.request("DELETE /services/second");
+    await followAdvice(sh, { kind: "processes-exhausted", values: { N: "20" } });
+    expect(count()).to.be.below(PROCESSES / 2);
   });
 });

@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { numberAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
+import { listCommands } from "../remedies/follow.ts";
 import { Machine } from "../support/machine.ts";
 import { until } from "../support/wait.ts";
 
@@ -54,7 +55,7 @@ describe("a forced new cluster on servers", function () {
 
   for (const keepsForced of [true, false]) {
     const sides = keepsForced ? "each removed the other" : "the forced one removed the old one";
-    it(`is reported on both sides if ${sides}, until one is given up`, async () => {
+    it(`split-brain: is reported on both sides if ${sides}, until one is given up`, async () => {
       const [forced, ...old] = await startManagers(3);
       const [second] = old;
       await switchOff(old);
@@ -80,6 +81,11 @@ describe("a forced new cluster on servers", function () {
       }
 
       const [kept, given] = keepsForced ? [forced, old] : [second, [forced]];
+      expect(listCommands(await run(kept, "status"))).to.include.members([
+        "skein backup FILE",
+        "skein swarm leave --force",
+        "skein node rm --force NODE",
+      ]);
       await backUp(keepsForced ? second : forced);
       for (const machine of given) await run(machine, "swarm", "leave", "--force");
       if (!keepsForced) await run(kept, "node", "rm", "--force", "host-1");

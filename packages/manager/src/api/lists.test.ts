@@ -274,7 +274,7 @@ describe("problems", () => {
     expect(findClusterProblems({ view, raft })[0]).to.deep.include({
       problem: "no leader: 2 of 3 managers are electing one; missing: manager-1 (10.0.0.1)",
       remedy:
-        "if it takes more than a few seconds: start manager-1, or check the network to 10.0.0.1",
+        "if it takes more than a few seconds: start manager-1 (on it, run: skein join), or check the network to 10.0.0.1",
     });
   });
 
@@ -288,7 +288,7 @@ describe("problems", () => {
     expect(findClusterProblems({ view, raft })[0]).to.deep.include({
       object: "cluster",
       problem: "no leader: changes are rejected until 2 of 3 managers are reachable",
-      remedy: "start manager-1",
+      remedy: "start manager-1 (on it, run: skein join)",
     });
     const members = [
       {
@@ -307,7 +307,7 @@ describe("problems", () => {
         "no leader: changes are rejected until 2 of 3 managers are reachable; " +
         "missing: manager-1 (127.0.1.1:2377) for 12 s",
       remedy:
-        "start manager-1, or check the network to 127.0.1.1:2377; " +
+        "start manager-1 (on it, run: skein join), or check the network to 127.0.1.1:2377; " +
         "if a majority is permanently lost, run skein force-new-cluster on a survivor",
     });
     const weak = {

@@ -24,7 +24,9 @@ export function suggestStart(view: ClusterView, nodes: readonly Node[], addresse
   const cluster = view.nodes.list().filter(isLocalNode);
   if (cluster.length === 0) {
     const network = addresses && `, or check the network to ${addresses}`;
-    return { remedy: `start ${nodes.map(nodeName).join(", ")}${network}` };
+    const where = nodes.length === 1 ? "it" : "each";
+    const names = nodes.map(nodeName).join(", ");
+    return { remedy: `start ${names} (on ${where}, run: skein join)${network}` };
   }
   const names = nodes.filter(isLocalNode).map(nodeName);
   // `skein start` fails after `skein down`.

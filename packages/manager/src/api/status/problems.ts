@@ -327,7 +327,9 @@ function voteProblems(node: Node, raft: RaftSummary): readonly ClusterProblem[] 
   if (node.spec.role !== "manager" || raft.members === undefined || member?.voter) return [];
   const why = member === undefined ? "its manager process has not joined" : "it is catching up";
   const problem = `it is a manager without a vote: ${why}`;
-  const remedy = "if this persists, check its log: managers must reach each other's manager port";
+  const remedy =
+    "if this persists, check its log: managers must reach each other's manager port. " +
+    `To make it a worker again, run: skein node demote ${nodeName(node)}`;
   return [{ ...aboutNode("manager-without-vote", node), problem, remedy }];
 }
 
