@@ -162,6 +162,7 @@ export const networkAuditSchema = v.looseObject({
       name: v.string(),
       subnet: v.string(),
       subnet6: v.exactOptional(v.string()),
+      removed: v.boolean(),
       tasks: v.number(),
       services: v.number(),
       containers: v.exactOptional(v.number()),
