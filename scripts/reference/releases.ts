@@ -58,7 +58,10 @@ export const RELEASES: readonly Release[] = [
   {
     version: "0.17.0",
     formats: { COMMAND_VERSION: 18, REPAIRS_VERSION: 1 },
-    features: ["An update of a node keeps its labels `skein.volume.*`"],
+    features: [
+      "An update of a node keeps its labels `skein.volume.*`",
+      "The history records a partial rollback",
+    ],
   },
 ];
 

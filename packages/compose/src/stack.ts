@@ -158,7 +158,7 @@ function checkReferences(findings: ComposeDiagnostics, stack: Omit<ComposeStack,
   }
 }
 
-function listVolumeKeys({ container }: StackService): readonly string[] {
+export function listVolumeKeys({ container }: StackService): readonly string[] {
   // The cast is safe: `readMounts` built this value.
   const mounts = (container["Mounts"] ?? []) as readonly { Type: string; Source?: string }[];
   return mounts.flatMap(({ Type, Source }) => (Type === "volume" ? (Source ?? []) : []));

@@ -83,8 +83,10 @@ export function readVersion(task: TaskSpec): number {
   return Number(readVariable(task, "V"));
 }
 
+/** The version that was deployed or rolled back to. A kept service may have a later one. */
 export function readRevisionVersion({ compose }: Pick<StackRevision, "compose">): number {
-  return Number(JSON.parse(compose).services.migrate.environment.V);
+  const services: Record<string, { environment: { V: string } }> = JSON.parse(compose).services;
+  return Math.min(...Object.values(services).map(({ environment }) => Number(environment.V)));
 }
 
 export function countReplicas({ mode }: ServiceSpec): number {

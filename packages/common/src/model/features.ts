@@ -149,6 +149,8 @@ export const FEATURES = {
   ignoredMajority: 18,
   /** A deployment stores refused requests, `isPageProbed`, and the ports of published services. */
   refusals: 18,
+  /** The revision of a partial rollback names what stayed, and has the kept versions. */
+  partialRollbacks: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

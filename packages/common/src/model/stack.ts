@@ -4,7 +4,7 @@
  */
 import * as v from "valibot";
 import type { StackId } from "../ids.ts";
-import { count, type Decoded, flag, id, shortText, text } from "../schema.ts";
+import { count, type Decoded, flag, id, SHORT_TEXT_MAX, shortText, text } from "../schema.ts";
 import { serviceSpecSchema } from "./service.ts";
 import { siteBaselineSchema, siteReportSchema, siteResultSchema } from "./site.ts";
 
@@ -176,6 +176,12 @@ export function isGoodRevision({ abandoned, outcome }: StackRevision): boolean {
 /** The revision that a rollback or an automatic rollback goes to. */
 export function findRollbackTarget(revisions: readonly StackRevision[]): StackRevision | undefined {
   return revisions.slice(0, -1).findLast(isGoodRevision);
+}
+
+/** "returned to 1, except shop_web" */
+export function formatRollbackNote(note: string, exceptions: readonly string[]): string {
+  const text = exceptions.length === 0 ? note : `${note}, except ${exceptions.join(", ")}`;
+  return text.slice(0, SHORT_TEXT_MAX);
 }
 
 /** True while the stack's deployment runs, if a failure would roll it back. */

@@ -147,6 +147,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["deploymentOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
   ["refusals", usesRefusals],
+  ["partialRollbacks", (command) => command.kind === "end-release" && "restored" in command],
   ["lostWrites", usesLostWrites],
   ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
   [

@@ -487,6 +487,8 @@ const endReleaseSchema = v.object({
   site: v.exactOptional(siteResultSchema),
   /** The failure and the steps are those of the deployment before, and this one goes on. */
   superseded: v.exactOptional(v.pick(automaticRollbackSchema, ["finishing"])),
+  /** The file after the rollback, if it is not the last good one. Since command version 18. */
+  restored: v.exactOptional(v.pick(stackRevisionSchema, ["compose", "files"])),
   steps: v.array(simpleCommandSchema),
 });
 

@@ -16,7 +16,20 @@ export function drawDeploymentCommand(view: ClusterView, draw: Draw, write: Writ
 
   const end = drawEnd(view, draw, stack);
   if (!hasFeature(view.cluster, "siteEvidence")) return end;
-  return drawOverlap(view, draw, stack, end) ?? supervise(draw, stack, end);
+  const supervised = supervise(draw, stack, end);
+  return drawOverlap(view, draw, stack, end) ?? keepService(view, draw, supervised);
+}
+
+/** Makes a rollback partial. */
+function keepService(view: ClusterView, { a, b }: Draw, command: Command): Command {
+  if (!hasFeature(view.cluster, "partialRollbacks") || command.kind !== "end-release")
+    return command;
+  const { failure } = command;
+  if (failure?.undo === undefined) return command;
+
+  const kept = { service: `kept${a}`, action: "stayed", isKept: true } as const;
+  const restored = { compose: `{"kept":${b}}`, files: [] };
+  return { ...command, failure: { ...failure, undo: [...failure.undo, kept] }, restored };
 }
 
 /** An update that joins the deployment, a service that is created held, or a superseded version. */

@@ -14,7 +14,7 @@ import type { ServiceRisk } from "@skein/common/api/skein-responses";
 import { stackId } from "@skein/common/ids";
 import {
   findLastFailure,
-  findRollbackTarget,
+  formatRollbackNote,
   type Stack,
   validateStackName,
 } from "@skein/common/model/stack";
@@ -23,6 +23,7 @@ import { ok } from "@skein/common/result";
 import { isSameRevisionTree } from "@skein/compose/source-record";
 import { type ComposeStack, readComposeStack } from "@skein/compose/stack";
 import { type ComposeDiagnostic, isMap, type YamlTree } from "@skein/compose/tree";
+import { findRestorable } from "../../leader/deployments/history.ts";
 import type { CommandOf } from "../../store/command.ts";
 import { pinComposeImages } from "../find-image.ts";
 import { getStackFileStore } from "./file-store.ts";
@@ -75,7 +76,7 @@ export function planStackDeployment(
   const changes = parts.flatMap((part) => part.changes);
   const { newPorts, risks } = services.value;
   const warnings = [...wanted.warnings, ...services.value.warnings, ...paths.value.warnings];
-  if (request.only !== undefined) warnings.push(...describeEarlierRollback(request, steps));
+  if (request.only ?? request.kept) warnings.push(...describeEarlierRollback(request, steps));
   const revision = {
     note: request.note,
     compose: JSON.stringify(
@@ -140,14 +141,15 @@ function describeEarlierRollback(
 }
 
 /**
- * Without `to`, a rollback after an automatic one takes back only the services that paused, and a
- * rollback during a manual one changes nothing.
+ * Without `to`, a rollback leaves what an automatic one has kept. Right after that one, it takes
+ * only the blocked services, and during a manual one it changes nothing.
  */
 export function buildRollbackRequest(stack: Stack, to?: string): Checked<StackRequest> {
   const { name, revisions } = stack;
   const isRepeated = to === undefined && findStackRollback(stack) === "running";
-  let revision = revisions.find(({ number }) => number === Number(to));
-  if (to === undefined) revision = isRepeated ? revisions.at(-1) : findRollbackTarget(revisions);
+  const restorable = to === undefined && !isRepeated ? findRestorable(stack) : undefined;
+  const named = revisions.find(({ number }) => number === Number(to));
+  const revision = isRepeated ? revisions.at(-1) : (restorable ?? named);
   if (revision === undefined) {
     const available = revisions.map(({ number }) => number).join(", ");
     const none = `there is no previous revision${revisions.length > 1 ? " that worked" : ""}`;
@@ -158,17 +160,17 @@ export function buildRollbackRequest(stack: Stack, to?: string): Checked<StackRe
   }
 
   const undo = to === undefined ? findLastFailure(revisions)?.undo : undefined;
-  const stayed = undo?.filter(({ action }) => action === "stayed");
-  const only = stayed?.flatMap(({ service, isKept }) => (isKept ? [] : service));
-  const kept = stayed?.flatMap(({ service, isKept }) => (isKept ? service : []));
+  const blocked = undo?.filter(({ action, isKept }) => action === "stayed" && !isKept);
+  const { kept = [] } = restorable ?? {};
   return ok({
     name,
     // The cast is safe: the stored text came from `JSON.stringify` of a tree.
     compose: JSON.parse(revision.compose) as YamlTree,
     contents: undefined,
     revision,
-    note: `rolled back to ${revision.number}`,
-    ...(only && kept && { only, kept }),
+    note: formatRollbackNote(`rolled back to ${revision.number}`, kept),
+    ...(blocked && { only: blocked.map(({ service }) => service) }),
+    ...(kept.length > 0 && { kept }),
     ...(isRepeated && { isRepeated, only: [] }),
   });
 }

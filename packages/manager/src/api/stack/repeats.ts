@@ -4,12 +4,8 @@
  */
 import { apiError, type Checked } from "@skein/common/api/api-error";
 import type { Service } from "@skein/common/model/service";
-import {
-  findRollbackTarget,
-  isSupervised,
-  STACK_LABEL,
-  type Stack,
-} from "@skein/common/model/stack";
+import { isSupervised, STACK_LABEL, type Stack } from "@skein/common/model/stack";
+import { findRestorable } from "../../leader/deployments/history.ts";
 import { isRollback, isUpdateRunning } from "../../leader/orchestrator/update-config.ts";
 import { isDeepEqual } from "../../store/compare.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -18,13 +14,13 @@ import { findStack } from "./types.ts";
 /** The last change was a rollback, which still runs or has finished. */
 export type EarlierRollback = "running" | "finished";
 
-export function findStackRollback({ revisions }: Stack): EarlierRollback | undefined {
-  const last = revisions.at(-1);
+export function findStackRollback(stack: Stack): EarlierRollback | undefined {
+  const last = stack.revisions.at(-1);
   if (last?.rolledBackTo === undefined) return undefined;
   if (last.outcome === "deploying") return "running";
 
   // A revision that failed or never went live is no target, so nothing would be undone.
-  const target = findRollbackTarget(revisions);
+  const target = findRestorable(stack);
   const isSame = target?.compose === last.compose && isDeepEqual(target.files, last.files);
   return target === undefined || isSame ? undefined : "finished";
 }

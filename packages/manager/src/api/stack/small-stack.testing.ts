@@ -36,11 +36,13 @@ export function shop(release: number, web: object = {}, condition = "none"): Ser
 export class SmallStack extends SmallCluster {
   /** Stands in for the measurement before a deployment. */
   siteEntries: readonly SiteEntry[] = [];
+  /** Those of the configs in the following files. */
+  contents: StackRequest["contents"];
   /** When the following commands started. By default, each starts when it is sent. */
   started: Timestamp | undefined;
 
-  constructor(historyLimit = 5) {
-    super(historyLimit);
+  constructor(historyLimit = 5, commandVersion?: number) {
+    super(historyLimit, commandVersion);
     this.capabilities.push("leases");
     this.join("w1");
   }
@@ -48,7 +50,7 @@ export class SmallStack extends SmallCluster {
   deploy(services: Services, more: object = {}): StackDeployment {
     const compose = { services, ...more } as YamlTree;
     const { siteEntries } = this;
-    return this.#write({ name: "s", compose, contents: undefined, note: "", siteEntries });
+    return this.#write({ name: "s", compose, contents: this.contents, note: "", siteEntries });
   }
   rollBack(to?: number): StackDeployment {
     const request = buildRollbackRequest(must(this.view.stacks.list()[0], "stack"), to?.toString());

@@ -41,7 +41,7 @@ export interface StackRequest {
   readonly revision?: StackRow["revisions"][number];
   /** In a rollback after an automatic one: the only services that may change. */
   readonly only?: readonly string[];
-  /** There, the services that the automatic rollback left on their new version on purpose. */
+  /** In a rollback, the services whose version an automatic rollback has kept since `revision`. */
   readonly kept?: readonly string[];
   readonly note: string;
   /** When the client's command started. */

@@ -24,8 +24,8 @@ export class Stack extends SmallStack {
   startsTasks = true;
   readonly #watcher = new DeploymentWatcher();
 
-  constructor(historyLimit?: number) {
-    super(historyLimit);
+  constructor(historyLimit?: number, commandVersion?: number) {
+    super(historyLimit, commandVersion);
     for (const name of ["old", "new"]) {
       const spec = { name, labels: {}, data: { key: "k", box: new Uint8Array(1) } };
       this.apply({ kind: "create-secret", secretId: secretId(name), spec });

@@ -1,13 +1,21 @@
 /** Turns the decisions of an automatic rollback (rules.ts) into one command. */
+import { must } from "@skein/common/assert";
 import { serviceId, taskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
-import type { DeploymentChange, DeploymentFailure, UndoRow } from "@skein/common/model/stack";
+import type {
+  DeploymentChange,
+  DeploymentFailure,
+  StackRevision,
+  UndoRow,
+} from "@skein/common/model/stack";
 import { TRIAL_MS_DEFAULT } from "../../limits.ts";
 import type { Command, CommandOf } from "../../store/command.ts";
 import { SERVICE_HISTORY_MAX } from "../../store/limits.ts";
-import { isReplacedBy, runsOnce } from "./changes.ts";
+import { isReplacedBy, isSameVersion, runsOnce } from "./changes.ts";
 import { readFacts, type StackFacts } from "./facts.ts";
+import { findRestorable, withKeptVersions } from "./history.ts";
 import type { Supervision } from "./observe.ts";
 import { explainUnsafeSpec } from "./obstacles.ts";
 import { type Decision, decideRollback, remains } from "./rules.ts";
@@ -43,6 +51,7 @@ export function planRollback(state: Supervision, facts: StackFacts): Command {
   const hasSiteFailed = earlier?.hasSiteFailed || facts.hasSiteFailed;
   return buildOutcome(state, {
     ...joinPlans(rollback, plans),
+    restored: planRestoredFile(rollback, plans),
     rollback: { finishing: listFinishing(rollback), hasSiteFailed },
   });
 }
@@ -77,6 +86,32 @@ function joinPlans(
   };
 }
 
+/** The file for the stack's history. Undefined if that is the last good revision's. */
+function planRestoredFile(
+  { view, stack, deployment, failure, decisions }: Rollback,
+  plans: readonly UndoRow[],
+): Pick<StackRevision, "compose" | "files"> | undefined {
+  if (!hasFeature(view.cluster, "partialRollbacks")) return undefined;
+  const at = stack.revisions.findLastIndex(({ outcome }) => outcome !== "returned");
+  const failed = { ...must(stack.revisions[at], "a revision"), failure: { ...failure, undo: [] } };
+  const earlier = stack.revisions.slice(0, at);
+  const revisions = [...earlier, failed];
+
+  const results = plans.map((plan) => {
+    const row = decisions.find(({ change }) => change.name === plan.service);
+    const { spec } = deployment.changes.find(({ name }) => name === plan.service) ?? {};
+    if (!row || keepsHeld(row) || isSameVersion(spec, row.service.spec))
+      return { ...plan, revisions };
+
+    // Its change never came into force, so it has the version of an earlier deployment.
+    const since = row.service.history?.[0]?.until ?? row.service.createdAt;
+    return { ...plan, revisions: earlier.filter((revision) => revision.at <= since) };
+  });
+  const good = findRestorable({ ...stack, revisions });
+  const target = good && withKeptVersions(stack.name, good, results);
+  return target?.kept.length ? { compose: target.compose, files: target.files } : undefined;
+}
+
 function listFinishing({ decisions }: Rollback): string[] {
   return decisions.filter(finishes).map(({ change }) => change.name);
 }
@@ -86,14 +121,17 @@ function finishes({ rule, isAdvancing, isHeld, change }: Decision): boolean {
   return rule.result === "keep" && (isAdvancing || (isHeld && change.isInherited));
 }
 
+function keepsHeld(row: Decision): boolean {
+  return row.isHeld && finishes(row) && row.mayRelease && !row.rule.discardsHeld;
+}
+
 function planChange(rollback: Rollback, change: DeploymentChange): UndoRow & Plan {
   const { name } = change;
   const row = rollback.decisions.find((other) => other.change.name === name);
   if (row === undefined) return { service: name, ...planMissing(rollback, change) };
 
   const { steps = [], ...result } = planService(rollback, row);
-  const keepsHeld = finishes(row) && row.mayRelease && !row.rule.discardsHeld;
-  const discard = row.isHeld && !keepsHeld ? [buildHoldStep(row.service)] : [];
+  const discard = row.isHeld && !keepsHeld(row) ? [buildHoldStep(row.service)] : [];
   return {
     service: name,
     ...result,

@@ -1,9 +1,11 @@
 /** Writes what the leader observes and decides about a stack's running deployment. */
+import { must } from "@skein/common/assert";
+import { FEATURES } from "@skein/common/model/features";
 import {
   type Deployment,
-  type DeploymentFailure,
   findRollbackTarget,
   findStayReason,
+  formatRollbackNote,
   getStepIndex,
   isSupervised,
   listOpenChanges,
@@ -70,11 +72,20 @@ function recordOutcome(row: StackRevision, { rollback }: Deployment, command: En
 
 /** Going back or forward adds a revision, as a rollback does, so the last one is in effect. */
 function recordFailure(draft: StoreDraft, stack: Deploying, number: number, command: End): void {
-  const added = command.failure && buildNextRevision(stack, number, command.failure);
-  const next = (stack.revisions.at(-1)?.number ?? 0) + 1;
-  const revisions = added
-    ? trimRevisions([...stack.revisions, { ...added, number: next, at: draft.ctx.wall }])
-    : stack.revisions;
+  const recordsPartial = draft.ctx.commandVersion >= FEATURES.partialRollbacks;
+  const inEffect = buildNextRevision(stack, number, command, recordsPartial);
+  const last = must(stack.revisions.at(-1), "a revision");
+
+  // A further step of a rollback amends the revision that its first step added.
+  const isAmended = last.number !== number && inEffect?.outcome === "returned";
+  const added = isAmended ? undefined : inEffect;
+  let { revisions } = stack;
+  if (added) {
+    const next = { ...added, number: last.number + 1, at: draft.ctx.wall };
+    revisions = trimRevisions([...revisions, next]);
+  } else if (inEffect && recordsPartial) {
+    revisions = revisions.with(-1, { ...inEffect, number: last.number, at: last.at });
+  }
 
   const { observed, rollback: _earlier, reportedAfter: _after, ...release } = stack.release;
   if (command.rollback) {
@@ -93,17 +104,20 @@ function recordFailure(draft: StoreDraft, stack: Deploying, number: number, comm
 function buildNextRevision(
   { revisions }: Stack,
   number: number,
-  { undo = [], wentForward }: DeploymentFailure,
+  { failure, restored }: End,
+  recordsPartial: boolean,
 ): StackRevision | undefined {
+  const { undo = [], wentForward } = failure ?? {};
   const failed = revisions.find((row) => row.number === number);
   if (failed && wentForward) return { ...failed, note: `went forward to ${number}` };
 
   const target = findRollbackTarget(revisions);
-  const isRecorded = revisions.at(-1)?.number !== number;
-  if (!target || isRecorded || undo.every(({ action }) => action === "stayed")) return undefined;
+  const stayed = undo.filter(({ action }) => action === "stayed").map(({ service }) => service);
+  if (!target || stayed.length === undo.length) return undefined;
 
   const { site: _site, rolledBackTo: _manual, ...copy } = target;
-  return { ...copy, note: `returned to ${target.number}`, outcome: "returned" };
+  const note = formatRollbackNote(`returned to ${target.number}`, recordsPartial ? stayed : []);
+  return { ...copy, ...restored, note, outcome: "returned" };
 }
 
 function endSupervision(stack: Deploying): Deployment {
