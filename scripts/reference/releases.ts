@@ -61,6 +61,11 @@ export const RELEASES: readonly Release[] = [
     features: [
       "An update of a node keeps its labels `skein.volume.*`",
       "The history records a partial rollback",
+      "A job remembers the times that it has not handled",
+      "A deployment fails if it " +
+        "[refuses requests](../reference/deployments.md#a-version-that-refuses-requests), " +
+        "which only upgraded nodes count",
+      "A network can take the subnet of a removed one",
     ],
   },
 ];
