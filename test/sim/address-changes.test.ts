@@ -89,6 +89,21 @@ describe("addresses that change at a reboot", () => {
     world.until("a leader", HEALED_MS, () => world.leader() !== undefined);
   });
 
+  it("do not keep a snapshot from a manager without which there is no majority", () => {
+    const world = start(3, 1);
+    const followers = world.managers.filter((node) => node !== world.leader());
+    const [behind, lost] = followers as [SimNode, SimNode];
+    loseAndRenumber([behind], ["10.0.9.9"]);
+    // A simulated manager compacts its log after 200 entries at most.
+    for (let at = 0; at < 240; at += 1) writeConfig(world, `config-${at}`);
+
+    lost.lose();
+    behind.startAll();
+
+    writeConfig(world, "after");
+    expect(behind.manager?.view.configs.get(configId("config-0"))).not.to.equal(undefined);
+  });
+
   it("are explained by the status, which advises a hint and no forced cluster", () => {
     const world = start(5, 1);
     rebootElsewhere(world);
@@ -160,10 +175,14 @@ const KEPT = configId("kept");
 function start(managers: number, workers: number): World {
   const world = new World({ seed: 7, managers, workers });
   startCluster(world);
-  const spec = { name: "kept", labels: {}, data: Uint8Array.of(1) };
-  world.write({ kind: "create-config", configId: KEPT, spec });
+  writeConfig(world, KEPT);
   world.run(3000);
   return world;
+}
+
+function writeConfig(world: World, name: string): void {
+  const spec = { name, labels: {}, data: Uint8Array.of(1) };
+  world.write({ kind: "create-config", configId: configId(name), spec });
 }
 
 function reboot(world: World, hosts: readonly string[]): void {
