@@ -61,7 +61,8 @@ describe("addresses that change at a reboot", () => {
     rebootElsewhere(world);
 
     const hint = world.managers.slice(0, 1).map(toManagerAddress);
-    for (const node of world.nodes.slice(1)) (node.manager?.search ?? node.liveWorker)?.hint(hint);
+    for (const node of world.nodes.slice(1))
+      (node.manager?.search ?? node.liveWorker?.finder)?.hint(hint);
 
     expectHealed(world);
   });
@@ -162,10 +163,10 @@ describe("addresses that change at a reboot", () => {
     world.until("a second leader", HEALED_MS, () => old.some(leads));
     world.run(10_000);
 
-    expect(worker.liveWorker?.search.found.size).to.equal(2);
+    expect(worker.liveWorker?.finder.search.found.size).to.equal(2);
     expect(worker.hasSession).to.equal(false);
 
-    worker.liveWorker?.hint(old.map(toManagerAddress));
+    worker.liveWorker?.finder.hint(old.map(toManagerAddress));
     world.until("it follows the user's choice", HEALED_MS, () => worker.hasSession);
   });
 });

@@ -66,6 +66,6 @@ function hintStrandedWorkers(world: World): void {
     const known = [...worker.info().managers, ...members].map(parseNodeHost);
     if (hosts.some((host) => known.includes(host))) continue;
     world.note(`hint for ${name}`);
-    worker.hint(hosts.slice(0, 1).map(withManagerPort));
+    worker.finder.hint(hosts.slice(0, 1).map(withManagerPort));
   }
 }

@@ -14,7 +14,6 @@ import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeDescription } from "@skein/common/model/node";
 import { getListenHost } from "@skein/common/model/node-config";
 import { isTerminal } from "@skein/common/model/task-state";
-import { ManagerSearch } from "@skein/common/trust/manager-search";
 import type { CaUpdate } from "@skein/common/wire/dispatch-messages";
 import type { LogRequest } from "@skein/common/wire/log-messages";
 import { EchoReceiver } from "../dataplane/echo-receiver.ts";
@@ -23,8 +22,8 @@ import type {
   MessageFromDataPlane,
   MessageToDataPlane,
 } from "../dataplane/protocol.ts";
-import { isDroppedManager } from "../discovery/dropped-manager.ts";
 import { GossipHost, type GossipHostDeps } from "../discovery/gossip-host.ts";
+import { ManagerFinder } from "../discovery/manager-finder.ts";
 import type { PathDirectory } from "../discovery/path-peers.ts";
 import type { AdoptedTask, EngineEvent, RunSpec, TaskEngine } from "../engine/engine.ts";
 import type { TaskWatchdog } from "../engine/guard/watchdog.ts";
@@ -131,9 +130,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
   readonly #restarts: RestartHost;
   readonly #gate: PeerGate;
   readonly #gossip: GossipHost;
-  readonly search: ManagerSearch;
-  /** Where the search has found managers. The next dials go there, whatever the agent chose. */
-  readonly #found = new Set<string>();
+  readonly finder: ManagerFinder;
   readonly tailer: LogTailer;
   readonly #logs: LogServer;
   readonly #watchers = new Set<(taskId: TaskId) => void>();
@@ -202,13 +199,12 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     const volumes = { reporter: this.volumeReporter, jobs: this.#volumeJobs };
     this.#links = new LeaderLinks(filtered, submit, this.#engine, volumes);
     this.#gossip = new GossipHost(deps, {
-      declaredDead: (nodeId, evidence) =>
-        this.#driver.submit({ kind: "verdict", nodeId, evidence }),
+      declaredDead: (nodeId, evidence) => submit({ kind: "verdict", nodeId, evidence }),
       routes: (table) => this.#ingress.serve(table),
       hosts: (hosts) => deps.dataPlane.post({ kind: "hosts", hosts }),
       isConnected: () => this.#agent.info().connected,
     });
-    this.search = this.#createSearch();
+    this.finder = new ManagerFinder(deps, () => agent.info(), this.#gossip);
     this.tailer = new LogTailer({ disk, clock, log });
     this.#logs = new LogServer({ disk, clock, log, metrics, wall, tailer: this.tailer });
   }
@@ -312,12 +308,6 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     return this.#gossip.status();
   }
 
-  /** The user's first address is dialled even if the members table has no manager for it. */
-  hint(addresses: readonly string[]): void {
-    this.search.hint(addresses);
-    if (addresses[0] !== undefined) this.#found.add(addresses[0]);
-  }
-
   /** Starts a new session, as a new certificate requires. */
   reconnect(): void {
     this.#driver.submit({ kind: "reconnect" });
@@ -353,7 +343,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#volumeJobs?.close();
     this.#gate.close();
     this.#gossip.close();
-    this.search.close();
+    this.finder.search.close();
     this.tailer.close();
     this.#logs.close();
     this.#links.closeAll("worker is shutting down");
@@ -434,6 +424,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
         return this.#deps.trusted?.(effect.notice);
       case "left":
         this.#hasLeft = true;
+        this.finder.search.close();
         if (this.#left !== undefined) return this.#left();
         // A node that leaves unasked was removed. Its process lives on, but serves nothing.
         this.#ingress.nodeRemoved();
@@ -462,27 +453,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
 
   #dial(effect: Extract<AgentEffect, { readonly kind: "dial" }>): void {
     const { link, address, handshakeTimeoutMs } = effect;
-    if (this.#heldDial !== undefined) {
-      this.#heldDial = () => this.#dial(effect);
-      return;
-    }
-    const [target = address] = this.#found;
-    this.#found.delete(target);
-    this.#links.dial(link, target, handshakeTimeoutMs);
-  }
-
-  #createSearch(): ManagerSearch {
-    const managers = (): readonly string[] => this.#agent.info().managers;
-    return new ManagerSearch({
-      ...this.#deps,
-      spreads: false,
-      hasLeader: () => this.#hasLeft || this.#agent.info().connected,
-      managers,
-      nodes: () => [...this.#gossip.members.values()].map(({ address }) => address),
-      found: (node, address) => {
-        if (!isDroppedManager(node, this.#gossip.members, managers())) this.#found.add(address);
-      },
-    });
+    if (this.#heldDial !== undefined) this.#heldDial = () => this.#dial(effect);
+    else this.#links.dial(link, this.finder.takeAddress(address), handshakeTimeoutMs);
   }
 
   #learnFromManager(message: ManagerTable): void {
@@ -495,7 +467,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     if (input.kind === "received" && input.message.kind === "welcome") {
       this.#firstIndex ??= input.message.index;
       this.#gate.sessionBegan();
-      this.#found.clear();
+      this.finder.sessionBegan();
     }
     if (input.kind === "received" && input.message.kind === "file")
       this.#restarts.keep([input.message]);
@@ -525,7 +497,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     this.#driver.submit({ kind: "restore", ...contents, found: withVolumes });
     this.#restarts.prune();
     this.#gossip.start();
-    this.search.start();
+    this.finder.search.start();
     const running = new Set(found.flatMap((one) => (one.state === "running" ? one.taskId : [])));
     this.#gate.start(contents.records.filter(({ assignment }) => running.has(assignment.taskId)));
   }
@@ -535,7 +507,7 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     const address = `${getListenHost(config)}:${config.controlPort}`;
     const accept = {
       "/logs": this.#logs.accept,
-      "/ping": this.search.withHints(() => new EchoReceiver()),
+      "/ping": this.finder.search.withHints(() => new EchoReceiver()),
       "/gossip": this.#gossip.accept,
       ...extraPaths,
     };

@@ -54,7 +54,7 @@ export function watchExpiry(
     setTimeout(poll, msUntilNextTick(VALIDITY_CHECK_MS)).unref();
   };
   void poll();
-  const hint = (addresses: readonly string[]): void => worker.hint(addresses);
+  const hint = (addresses: readonly string[]): void => worker.finder.hint(addresses);
   return {
     problems: () => {
       const { identity } = renewer;

@@ -5,7 +5,7 @@ import { request } from "node:https";
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect as connectTls, TLSSocket } from "node:tls";
+import { connect as connectTls, createServer as createTlsServer, TLSSocket } from "node:tls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { clusterId, nodeId } from "../../ids.ts";
@@ -233,6 +233,26 @@ describe("createTlsNetwork", () => {
   it("does not dial into a node that our root did not sign", async () => {
     const client = await dial(open(await issue(foreign, "client")));
     expect(client.ends.map((end) => end.kind)).to.deep.equal(["forbidden"]);
+  });
+
+  it("sends nothing but the handshake to a stranger, even one that accepts anybody", async () => {
+    const { certificatePem: cert, privateKeyPem: key } = await issue(foreign, "server");
+    let received = "";
+    const stranger = createTlsServer({ cert, key }, (socket) => {
+      socket.on("data", (bytes) => (received += bytes)).on("error", () => undefined);
+    });
+    await once(stranger.listen(0, "127.0.0.1"), "listening");
+    const address = `127.0.0.1:${(stranger.address() as AddressInfo).port}`;
+    const network = open(await issue(authority, "client"));
+
+    const end = await new Promise<LinkCloseInfo>((closed) => {
+      const receiver = { opened: () => undefined, message: () => undefined, closed };
+      network.dial({ address, path: "/ping", query: "manager=10.0.0.1" }, receiver);
+    });
+    await once(stranger.close(), "close");
+
+    expect(end.kind).to.equal("forbidden");
+    expect(received).to.equal("");
   });
 
   it("reports an expired certificate", async () => {

@@ -1,6 +1,6 @@
 /**
- * `swarm join` on a node that is in a cluster. With a token, it replaces an expired certificate, and
- * the node keeps its id and its key. Without one, it gives the node addresses to try.
+ * `swarm join` on a node that is in a cluster. With a token, it replaces an expired certificate,
+ * and the node keeps its id and its key. Without one, it gives the node addresses to try.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";

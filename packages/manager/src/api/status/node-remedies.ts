@@ -41,7 +41,7 @@ export function suggestStart(view: ClusterView, nodes: readonly Node[], addresse
   return isDown ? { remedy } : { remedy, nodesToStart: names };
 }
 
-/** Managers spread a hint, so one command is enough. It discards nothing, unlike a forced cluster. */
+/** Managers spread a hint, so one command is enough. It discards nothing. */
 export function suggestHint(manager: string): string {
   return (
     'if a majority is permanently lost, see "Recover from a lost quorum" in the manual; ' +
