@@ -325,6 +325,7 @@ const CLUSTER_FILES = [
   RECORDING_DIRECTORY,
   "tasks",
   "tasks.db",
+  "write-probe",
   "configs",
   "volumes/.locks",
 ];
