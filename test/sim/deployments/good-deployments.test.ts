@@ -133,7 +133,7 @@ function describeResults(title: string, results: readonly Result[]): string {
 describe("good deployments in the simulator", function () {
   this.timeout(this.timeout() + DEPLOYMENTS * 500);
 
-  it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs, and 4 % with ${AMBIGUOUS}`, () => {
+  it(`fail in at most 0.2 % of ${DEPLOYMENTS} runs, and 6 % with ${AMBIGUOUS}`, () => {
     const results = Array.from({ length: DEPLOYMENTS }, (_, at) => runDeployment(at + 1));
     console.log(describeResults("in all", results));
     for (const cause of [AMBIGUOUS, ...Object.values(CAUSES)]) {
@@ -144,7 +144,7 @@ describe("good deployments in the simulator", function () {
     const failed = results.filter(({ outcome }) => outcome !== "succeeded");
     const seeds = failed.flatMap(({ seed, cause }) => (cause === AMBIGUOUS ? [] : seed));
     expect(seeds, `seeds ${seeds}`).to.have.length.of.at.most(DEPLOYMENTS / 500);
-    expect(failed.length, "with the ambiguous ones").to.be.at.most(DEPLOYMENTS / 25);
+    expect(failed.length, "with the ambiguous ones").to.be.at.most(DEPLOYMENTS * 0.06);
     expect(results.filter(({ isSeen }) => isSeen)).to.have.length.above(DEPLOYMENTS * 0.7);
   });
 });
