@@ -203,7 +203,13 @@ export class SmallSite implements PolledCluster {
     const inRotation = process.accepts || task.ports.length === 0;
     const listens = [process.accepts ? 3000 : 3001, ...(program.sidePorts ?? [])];
     const warning = warnOfPort(listens);
-    this.#report(task.id, { state: "running", inRotation, listens, ...(!inRotation && warning) });
+    const status = { state: "running", inRotation, listens, ...(!inRotation && warning) } as const;
+    if (program.sidePorts === undefined || task.ports.length === 0)
+      return this.#report(task.id, status);
+
+    // A node sees the new port before it puts the task into rotation.
+    this.#report(task.id, { state: "running", listens, ...warning });
+    this.clock.after(100, () => process.state === "running" && this.#report(task.id, status));
   }
 
   #stop(process: SimProcess): void {

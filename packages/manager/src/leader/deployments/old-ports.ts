@@ -23,8 +23,12 @@ export function isOpeningOldPorts(view: ClusterView, { spec }: Service, task: Ta
   const stack = view.stacks.list().find(({ name }) => name === spec.labels[STACK_LABEL]);
   const old = getOldPorts(stack?.release, spec.name);
   const { listens = [] } = task.status;
-  if (listens.length === 0 || listensOnOldPorts(task, old)) return false;
-  return listens.filter(isFixed).every((port) => old.includes(port));
+  if (listens.length === 0 || listens.filter(isFixed).some((port) => !old.includes(port)))
+    return false;
+
+  // The node reports the last port a moment before it withdraws its warning about the first.
+  const hasTarget = task.ports.some(({ targetPort }) => listens.includes(targetPort));
+  return !listensOnOldPorts(task, old) || (hasTarget && listens.length > 1);
 }
 
 function isFixed(port: number): boolean {
