@@ -325,7 +325,7 @@ describe("kernel plane, five machines", function () {
     }
   });
 
-  it("firewall-blocking: reports dropped forwarded packets, until its remedy is applied", async () => {
+  it("firewall-blocking: reports dropped packets, until its remedy is applied", async () => {
     const { host, networks } = task("db");
     const connect = () => get("web.1", networks[0]?.address ?? "");
     const check = async (): Promise<string> => String(await host.send({ kind: "firewall" }));

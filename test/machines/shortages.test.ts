@@ -83,7 +83,7 @@ describe("a machine that runs short", function shortages() {
     await expectProblem("out-of-memory", /service large \(peak .*--limit-memory SIZE large$/);
   });
 
-  it("processes-exhausted: names a service's zombies, runs others beside it, and keeps a reserve", async () => {
+  it("processes-exhausted: names a service's zombies, and keeps a reserve", async () => {
     const count = (): number => Number(readFileSync(`${groups[1]}/pids.current`, "utf8"));
     await create("leaky", ["perl", "-e", ZOMBIES]);
     await expectProblem("processes-exhausted", /--limit-pids N leaky$/);

@@ -268,7 +268,7 @@ describe("servers that boot", function () {
     expect(worker.log.slice(from)).not.to.match(/timed out|Killing process/);
   });
 
-  it("disk-unmounted: start a task without its disk after the command that the problem names", async () => {
+  it("disk-unmounted: start a task without its disk after the printed command", async () => {
     await worker.sh(`${mount("device")}; ${mount("volume")}`);
     const { remedy } = await waitForProblem("disk-unmounted", DISKS.bind);
     await expectNoHarm(new Set(["bind"]));

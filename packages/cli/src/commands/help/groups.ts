@@ -25,7 +25,7 @@ const OPTION_GROUPS: Readonly<Record<string, RegExp>> = {
   "Resource options:": /^--(limit|reserve|generic|ulimit|oom)/,
   "Health check options:": /^--(no-)?health/,
   "Restart and stop options:": /^--(restart|stop)-/,
-  "Update options:": /^--(update-|accept)/,
+  "Update options:": /^--(update-|accept|ignore-majority)/,
   "Rollback options:": /^--rollback-/,
   "User and container options:": /^--(no-)?(user|group|cap-|sysctl|read-only|tty|init)/,
   "Label and logging options:": /^--(label|container-label|log-)/,
