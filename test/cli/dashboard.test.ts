@@ -275,17 +275,17 @@ describe("the dashboard of a local cluster", function () {
   });
 
   it("follows logs, and has a terminal in a task", async () => {
-    await page.shows("web.2 runs", ({ tasks }) => tasks["web.2"]?.state === "running");
-    const logs = await page.open({ do: "logs", object: "web.2" });
-    await until(10_000, "its line", () => page.output.get(logs)?.includes("web.2 listens on"));
-    const terminal = await page.open({ do: "terminal", task: "web.2", columns: 90, rows: 20 });
+    await page.shows("web.1 runs", ({ tasks }) => tasks["web.1"]?.state === "running");
+    const logs = await page.open({ do: "logs", object: "web.1" });
+    await until(10_000, "its line", () => page.output.get(logs)?.includes("web.1 listens on"));
+    const terminal = await page.open({ do: "terminal", task: "web.1", columns: 90, rows: 20 });
     page.send({ to: terminal, text: "stty size; exit\n" });
     await until(10_000, "its size", () => page.output.get(terminal)?.includes("20 90"));
     await until(10_000, "its end", () => page.output.get(terminal)?.endsWith("<end>"));
   });
 
   it("keeps what is typed while a terminal is still opening", async () => {
-    const opening = page.open({ do: "terminal", task: "web.2", columns: 90, rows: 20 });
+    const opening = page.open({ do: "terminal", task: "web.1", columns: 90, rows: 20 });
     page.send({ to: page.lastId, text: "echo $((6 * 7))" });
     page.send({ to: page.lastId, text: " apples; exit\n" });
     const terminal = await opening;
