@@ -419,7 +419,8 @@ describe("a worker process", function () {
     await until(DEADLINE_MS, "a response", async () => (await visit())?.ok);
 
     const backend = bench.backend();
-    expect(await probeTask(backend, bench.node, { taskId, port: 5380 })).to.equal("answered");
+    const probed = await probeTask(backend, bench.node, { taskId, port: 5380 });
+    expect(probed).to.deep.equal({ outcome: "answered", page: "answered" });
     const counts = await until(DEADLINE_MS, "the counts", async () => {
       const found = await readEntryCounts(backend);
       return found.size > 0 ? found : undefined;
