@@ -10,7 +10,7 @@ describe("the pages that have succeeded", () => {
     return pages.record(now, { ...CART, ...asked }, 404);
   }
 
-  it("are told apart by port, host, method and path, but not by query", () => {
+  it("differ by port, host, method and path, but not by query", () => {
     expect(refuse({}, { target: "/cart?item=2" })).to.equal("missing");
     for (const other of [
       { port: 80 },
