@@ -13,7 +13,7 @@ import {
   HTTP2_HEAD_BYTES_MAX,
 } from "../../packages/worker/src/dataplane/http/limits.ts";
 import { createSelfSigned } from "../support/tls.ts";
-import { until } from "../support/wait.ts";
+import { pause, until } from "../support/wait.ts";
 import { BASE_PORT, routeTo, TestTask, useNodes } from "./support/dataplane.ts";
 
 const GRPC = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
@@ -114,6 +114,54 @@ describe("ingress with HTTP/2", function () {
   }
 
   const readTraffic = async () => parseTrafficMetrics(await node(0).scrape()).tasks[0];
+
+  it("keeps large responses apart, whether their clients read, pause or leave", async () => {
+    const bodyOf = (path: string) => Buffer.alloc(700_000, `${path} `);
+    const task = httpTask(({ url = "" }, response) => {
+      if (url.length % 2 === 0) response.setHeader("content-length", 700_000);
+      response.write(bodyOf(url));
+      response.end();
+    });
+    await publish([task, task]);
+
+    const download = async (at: number): Promise<void> => {
+      const stream = open({ ":path": `/${at}` }).on("error", () => undefined);
+      const chunks: Buffer[] = [];
+      for await (const chunk of stream) {
+        if (chunks.push(chunk) > 3 && at % 5 === 0) return;
+        if (at % 3 === 0) await pause(1);
+      }
+      expect(Buffer.concat(chunks).equals(bodyOf(`/${at}`)), `response ${at}`).to.equal(true);
+    };
+    await Promise.all(Array.from({ length: 24 }, (_, at) => download(at)));
+  });
+
+  it("allocates no buffer for each read of a large response, on either node", async () => {
+    const body = Buffer.alloc(32 * 1024 * 1024);
+    const task = httpTask((_request, response) => response.end(body));
+    await publish([task, task]);
+
+    const { allocUnsafe, allocUnsafeSlow, concat } = Buffer;
+    let allocated = 0;
+    const count =
+      <Args extends unknown[]>(allocate: (...args: Args) => Buffer) =>
+      (...args: Args) => {
+        const bytes = allocate(...args);
+        allocated += bytes.length;
+        return bytes;
+      };
+    Object.assign(Buffer, {
+      allocUnsafe: count(allocUnsafe),
+      allocUnsafeSlow: count(allocUnsafeSlow),
+      concat: count(concat),
+    });
+    try {
+      for (const _ of tasks) await once(open({ ":path": "/" }).resume(), "end");
+    } finally {
+      Object.assign(Buffer, { allocUnsafe, allocUnsafeSlow, concat });
+    }
+    expect(allocated).to.be.below(body.length / 2);
+  });
 
   it("sheds overdue requests, and serves the rest and another service on the port", async () => {
     await publish([httpTask((_request, response) => response.end("ok"))]);

@@ -21,6 +21,21 @@ export function itWritesAndCloses(pair: () => Promise<{ conn: Conn; client: Sock
     conn.destroy();
   });
 
+  it("does not read the bytes of a write later, if it says that it copies them", async () => {
+    const { conn, client } = await pair();
+    const reused = Buffer.alloc(60_000);
+    let sent = "";
+    for (let at = 0, hasRoom = true; hasRoom; at += 1) {
+      const part = (conn.copiesWrites ? reused : Buffer.alloc(reused.length)).fill(`${at} `);
+      sent += part.toString();
+      hasRoom = conn.write(part);
+    }
+    reused.fill(0);
+    conn.end();
+    expect((await readToEnd(client)) === sent).to.equal(true);
+    conn.destroy();
+  });
+
   for (const close of ["end", "destroy"] as const) {
     it(`sends text that was written just before ${close}()`, async () => {
       const { conn, client } = await pair();

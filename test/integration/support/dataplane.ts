@@ -220,9 +220,9 @@ export class TestNode {
       network.dial(target, {
         opened: (link) => {
           const send = link.send.bind(link);
-          link.send = (bytes) => {
+          link.send = (bytes, release) => {
             if (this.onSend) for (const { frame } of decode(bytes)) this.onSend(frame);
-            return send(bytes);
+            return send(bytes, release);
           };
           receiver.opened(link);
         },

@@ -42,9 +42,9 @@ export interface Link {
   /**
    * Queues one message. False when the link is closed, or when its queue is over the limit, in
    * which case the link is closed with `overflow`: nothing is ever dropped in the middle. The bytes
-   * are handed over: the caller does not change them afterwards.
+   * are handed over: the caller does not change them afterwards, unless the link calls `release`.
    */
-  send(bytes: Uint8Array): boolean;
+  send(bytes: Uint8Array, release?: () => void): boolean;
   /** Bytes queued here that the kernel has not taken yet: back-pressure for bulk senders. */
   queuedBytes(): number;
   /**
@@ -113,6 +113,8 @@ export interface DialTarget {
   readonly isSilent?: boolean;
   /** Offers only a cipher that listeners reject at no cost. Their rejection is `protocol`. */
   readonly isProbe?: boolean;
+  /** Messages up to this size may be views of one buffer, valid only during the call of `message`. */
+  readonly lentBytesMax?: number;
 }
 
 export interface Dial {

@@ -271,6 +271,20 @@ describe("a request whose node is silent", () => {
     expect(port.connections.serving(1)).to.equal("a");
   });
 
+  for (const move of ["hedge", "lost"] as const) {
+    it(`spends no budget on "${move}" if it went out with the ping (C8)`, () => {
+      const port = new Port("a", "b");
+      const ids = Array.from({ length: 3 * RETRY_BUDGET_MAX }, (_, at) => at + 1);
+      for (const id of ids) {
+        port.accept(id);
+        port.connections.connected(port.now, id, 1);
+      }
+      const isFree = (id: number) => id <= 2 * RETRY_BUDGET_MAX;
+      const kinds = ids.map((id) => port.connections[move](port.now, id, isFree(id))[0]?.kind);
+      expect(kinds).to.deep.equal(ids.map(() => "connect"));
+    });
+  }
+
   it("is retried by the same attempt if its task fails meanwhile", () => {
     const port = serving("b");
     port.hedge(1);

@@ -20,6 +20,8 @@
  * C6. An active request whose node is silent may also be `connecting` (`hedge`), for one round and
  *     within the same budget. It keeps its task until another accepts, and is never rejected.
  * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
+ * C8. A request that went out with a ping, to a node that never answered, moves outside the budget
+ *     (`isFree`). Had it waited for the ping, it would have cost nothing either.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Transport } from "@skein/common/model/routes";
@@ -236,12 +238,12 @@ export class ProxyConnections {
   }
 
   /** The backend failed before the client got a byte from it, and the request is retryable. */
-  lost(now: Instant, id: number): readonly ConnectionEffect[] {
+  lost(now: Instant, id: number, isFree = false): readonly ConnectionEffect[] {
     const active = this.#endActive(id);
     if (active === undefined) return [];
     this.#balancer.failed(active.task, now);
     if (this.#pending.get(id) !== undefined) return []; // Its hedge goes on as a retry.
-    if (this.#spendRetry(active)) return this.#retry(now, id, active);
+    if (this.#spendRetry(active, isFree)) return this.#retry(now, id, active);
     return [buildRejection(id, "down", "retry budget exhausted")];
   }
 
@@ -261,11 +263,11 @@ export class ProxyConnections {
   }
 
   /** Looks for another task for an active request whose node is silent (C6). */
-  hedge(now: Instant, id: number): readonly ConnectionEffect[] {
+  hedge(now: Instant, id: number, isFree = false): readonly ConnectionEffect[] {
     const active = this.#active.get(id);
     if (active === undefined || this.#pending.get(id) !== undefined) return [];
     if (!this.#balancer.hasOtherReachable(active.route, active.task, now)) return [];
-    return this.#spendRetry(active) ? this.#retry(now, id, active) : [];
+    return this.#spendRetry(active, isFree) ? this.#retry(now, id, active) : [];
   }
 
   /** Retries waiting clients after a table change, or rejects them if their route is gone. */
@@ -302,8 +304,9 @@ export class ProxyConnections {
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
   }
 
-  #spendRetry({ route, retries }: Active): boolean {
-    return retries < RETRIES_MAX && this.#budget.spend(route); // C5
+  #spendRetry({ route, retries }: Active, isFree: boolean): boolean {
+    if (retries >= RETRIES_MAX) return false;
+    return isFree || this.#budget.spend(route); // C5, C8
   }
 
   #retry(now: Instant, id: number, active: Active): readonly ConnectionEffect[] {

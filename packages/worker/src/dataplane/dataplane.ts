@@ -44,7 +44,7 @@ export type DataPlaneInput =
   /** The task answered a request with 101. */
   | { readonly kind: "upgraded"; readonly id: number }
   /** The backend failed before the client got a byte from it, and the request is retryable. */
-  | { readonly kind: "lost"; readonly id: number }
+  | { readonly kind: "lost"; readonly id: number; readonly isFree?: boolean }
   /** No byte of the request was written to its task, so it needs a backend again. */
   | { readonly kind: "unsent"; readonly id: number }
   /** The task answered with 5xx, here or at another node. */
@@ -52,7 +52,7 @@ export type DataPlaneInput =
   /** The task lacks the requested file, and another version serves too. */
   | { readonly kind: "missed"; readonly id: number }
   /** A safe request waits for a response from a silent node. Repeated while that lasts. */
-  | { readonly kind: "hedge"; readonly id: number }
+  | { readonly kind: "hedge"; readonly id: number; readonly isFree?: boolean }
   /** The task of a hedged request has responded after all. */
   | { readonly kind: "cancel-hedge"; readonly id: number }
   /** A linked node stopped responding, or responds again. */
@@ -221,13 +221,14 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "cancel-hedge":
         return this.#connections.stopConnecting(input.id);
       case "lost":
-        return this.#lost(now, input.id);
+        return this.#lost(now, input.id, input.isFree);
       case "server-error":
         return this.#serverError(input.taskId);
       case "unsent":
       case "missed":
-      case "hedge":
         return this.#connections[input.kind](now, input.id);
+      case "hedge":
+        return this.#connections.hedge(now, input.id, input.isFree);
       case "turn":
         return this.#turn(input);
       case "node-silent":
@@ -363,9 +364,9 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       : [...effects, ...this.#prober.suspect(now, task, "refused")];
   }
 
-  #lost(now: Instant, id: number): readonly DataPlaneEffect[] {
+  #lost(now: Instant, id: number, isFree?: boolean): readonly DataPlaneEffect[] {
     const task = this.#connections.serving(id);
-    const effects = this.#connections.lost(now, id);
+    const effects = this.#connections.lost(now, id, isFree);
     return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task, "lost")];
   }
 

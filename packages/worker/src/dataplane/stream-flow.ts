@@ -196,6 +196,7 @@ export class StreamFlow {
     this.#receivedBytes = (this.#receivedBytes + payload.length) >>> 0;
     if (this.#held === undefined) return [{ kind: "write", payload }];
     // Waits for the first bytes, so that an accepted request is one that is written.
+    // Only a dialled link lends its bytes, and the dialler refuses every `reuse` at once.
     return this.#held.payloads.push(payload) === 1 ? [{ kind: "reconnect" }] : NO_EFFECTS;
   }
 

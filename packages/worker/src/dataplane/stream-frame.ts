@@ -19,7 +19,7 @@ export type StreamErrorCode = (typeof STREAM_ERROR_CODES)[number];
 export type StreamPayload = PayloadBytes | string;
 
 interface PayloadBytes extends Uint8Array {
-  /** Set by `copyPayload`: the same bytes, behind room for a frame's head. */
+  /** The same bytes, behind room for a frame's head. The frame then needs no copy. */
   readonly framed?: Buffer;
 }
 
@@ -82,13 +82,6 @@ export const STREAM_FRAME_KINDS = {
 export const STREAM_HEAD_BYTES = 5;
 const TEXT_BYTES_MAX = 1024;
 const TASK = /^[\w.:-]{1,64}$/;
-
-/** Copies bytes that must wait, so that their one frame needs no second copy. */
-export function copyPayload(payload: StreamPayload): StreamPayload {
-  if (typeof payload === "string") return payload;
-  const framed = copyBehindHead(payload);
-  return Object.assign(framed.subarray(STREAM_HEAD_BYTES), { framed });
-}
 
 export function encodeStreamFrame(stream: number, frame: StreamFrame): Buffer {
   const body = encodeBody(frame);

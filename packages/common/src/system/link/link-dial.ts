@@ -11,6 +11,7 @@ import { DIAL_TIMEOUT_MS, HANDSHAKE_STEP_MS, LINK_REJECTION_BYTES_MAX } from "..
 import { formatDemotion } from "../../relay/demoted-nodes.ts";
 import { readRefusalCause } from "../../trust/refusal-cause.ts";
 import { type NodeIdentity, type PeerCertificate, readPeerCertificate } from "../tls/identity.ts";
+import { FrameReader } from "./frame-reader.ts";
 import { decidePeerAccess, formatUnknownManager, type PeerCheck } from "./peer-check.ts";
 import { WEBSOCKET_OPTIONS } from "./ws-link.ts";
 
@@ -122,7 +123,13 @@ export class LinkDial {
 
   #connect(where: ConnectionOptions): TLSSocket {
     const { secureContext, session, cacheSession, target } = this.#options;
-    const socket = connect({
+    const reader = target.lentBytesMax ? new FrameReader(target.lentBytesMax) : undefined;
+    const onread = reader && {
+      buffer: () => reader.getSpace(),
+      callback: (count: number) => reader.read(socket, count),
+    };
+    const socket: TLSSocket = connect({
+      ...(onread && { onread }),
       ...(where.host === undefined ? {} : { host: where.host }),
       ...(where.port === undefined ? {} : { port: where.port }),
       ...(target.isProbe ? PROBE_TLS : { secureContext, session: session?.ticket }),

@@ -16,6 +16,7 @@ import type { Link, LinkCloseInfo, LinkReceiver, PeerIdentity } from "../../io/n
 import { LINK_QUEUE_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../limits.ts";
 import type { Instant } from "../../time.ts";
 import { DelayQueue } from "../delay-queue.ts";
+import { PARTIAL_FRAME_EVENT } from "./frame-reader.ts";
 
 /** A link that has been silent this long is pinged. */
 export const LINK_PING_AFTER_MS = 5000;
@@ -110,7 +111,7 @@ export class WsLink implements Link {
     this.#listen();
   }
 
-  send(bytes: Uint8Array): boolean {
+  send(bytes: Uint8Array, release?: () => void): boolean {
     if (this.#end !== undefined) return false;
     if (bytes.length > MESSAGE_BYTES_MAX) {
       return this.#fail("protocol", `a message of ${bytes.length} bytes is too long`);
@@ -120,7 +121,7 @@ export class WsLink implements Link {
       return this.#fail("overflow", `the peer does not read: ${queued} bytes queued`);
     }
     if (this.#delayed.isActive) this.#transmitLater(bytes);
-    else this.#transmit(bytes);
+    else this.#transmit(bytes, release);
     return true;
   }
 
@@ -217,6 +218,7 @@ export class WsLink implements Link {
   #listen(): void {
     this.#ws.on("message", (data, isBinary) => this.#onMessage(data, isBinary));
     this.#socket.on("data", () => this.#markReceived()); // W4
+    this.#socket.on(PARTIAL_FRAME_EVENT, () => this.#markReceived());
     // A peer that breaks the protocol is told why. Its close frame may never come, so don't wait.
     this.#ws.on("error", (error) => {
       this.#finish(toLinkEnd(CLOSE_ABNORMAL, Buffer.alloc(0), error));
@@ -257,13 +259,13 @@ export class WsLink implements Link {
     });
   }
 
-  #transmit(bytes: Uint8Array): void {
-    if (this.#held === undefined) return this.#write(bytes);
+  #transmit(bytes: Uint8Array, release?: () => void): void {
+    if (this.#held === undefined) return this.#write(bytes, release);
     this.#held.push(bytes);
     this.#heldBytes += bytes.length;
   }
 
-  #write(bytes: Uint8Array): void {
+  #write(bytes: Uint8Array, release?: () => void): void {
     this.#traffic.messagesSent += 1;
     this.#traffic.bytesSent += bytes.length;
     if (!this.#corked && bytes.length < CORK_BELOW_BYTES) {
@@ -274,7 +276,7 @@ export class WsLink implements Link {
         this.#socket.uncork();
       });
     }
-    this.#ws.send(bytes);
+    this.#ws.send(bytes, release);
   }
 
   #fail(kind: LinkCloseInfo["kind"], reason: string): false {

@@ -112,14 +112,16 @@ export class AdmissionTicket {
     this.#ask();
   }
 
-  close(): void {
+  /** `sendingMs` is the time that the whole response took to pass, if it did. */
+  close(sendingMs?: number): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#cancelWait?.();
     if (this.#burst === undefined) return;
 
     this.#burst.requests -= 1;
-    const started = this.#application.pacer?.remove(this.#admission.deps.clock.now(), this) ?? [];
+    const now = this.#admission.deps.clock.now();
+    const started = this.#application.pacer?.remove(now, this, sendingMs) ?? [];
     // Deferred, because a client that has left closes its requests one by one.
     for (const ticket of started) setImmediate(() => ticket.resume());
   }

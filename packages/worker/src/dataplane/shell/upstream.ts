@@ -52,17 +52,24 @@ export interface BackendRequester {
 /** What the pool needs of a connection. An HTTP/2 session has it too. */
 export type PooledConn = Pick<
   Conn,
-  "listen" | "resume" | "destroy" | "checkAlive" | "isRetiring" | "reusable"
+  "listen" | "resume" | "destroy" | "checkAlive" | "awaitsPong" | "isRetiring" | "reusable"
 >;
+
+/** Whether a backend's node has sent anything since the connection to it was chosen. */
+export interface Liveness {
+  readonly isConfirmed: boolean;
+}
 
 /** A backend that responded. */
 export interface ConnectedBackend<Pooled = Conn> {
   readonly conn: Conn | Pooled;
   readonly connect: ConnectEffect;
+  readonly liveness: Liveness;
 }
 
 interface Attempt<Pooled> {
   readonly connect: ConnectEffect;
+  isConfirmed: boolean;
   dial: PendingDial | undefined;
   conn: Conn | Pooled | undefined;
 }
@@ -89,13 +96,25 @@ export class ConnectAttempts<Pooled extends PooledConn = Conn> {
     this.#submit = submit;
   }
 
-  /** `pooled` is a pooled connection to the task, if there is one. */
-  begin(connect: ConnectEffect, pooled?: Pooled): void {
-    const entry: Attempt<Pooled> = { connect, dial: undefined, conn: pooled };
+  /**
+   * `pooled` is a pooled connection to the task, if there is one. With `mayGoWithPing`, the request
+   * waits for its node only if an earlier ping is unanswered.
+   */
+  begin(connect: ConnectEffect, pooled?: Pooled, mayGoWithPing = false): void {
+    const entry: Attempt<Pooled> = { connect, isConfirmed: true, dial: undefined, conn: pooled };
     this.#attempts = this.#attempts.length === 0 ? [entry] : [...this.#attempts, entry];
     if (pooled === undefined) this.#dial(entry);
     else if (pooled.checkAlive === undefined) this.#connected(entry);
+    else if (mayGoWithPing && pooled.awaitsPong?.() === false) this.#goWithPing(entry, pooled);
     else this.#checkPooled(entry, pooled);
+  }
+
+  #goWithPing(entry: Attempt<Pooled>, pooled: Pooled): void {
+    entry.isConfirmed = false;
+    pooled.checkAlive?.(() => {
+      entry.isConfirmed = true;
+    });
+    this.#connected(entry);
   }
 
   #connected({ connect: { id, attempt } }: Attempt<Pooled>): void {
@@ -139,7 +158,7 @@ export class ConnectAttempts<Pooled extends PooledConn = Conn> {
   take(attempt: number): ConnectedBackend<Pooled> | undefined {
     const entry = this.#drop(attempt);
     if (entry?.conn === undefined) return undefined;
-    return { conn: entry.conn, connect: entry.connect };
+    return { conn: entry.conn, connect: entry.connect, liveness: entry };
   }
 
   abortAll(): void {
@@ -272,7 +291,7 @@ class StreamDial implements PendingDial, StreamReceiver {
 
 /**
  * Keeps idle connections to tasks for reuse, because a new one costs more than a request. A
- * connection through another node is pinged before use, because an unresponsive node would lose
+ * connection through another node is pinged at its use, because an unresponsive node would lose
  * the request.
  */
 export class HttpConnectionPool<Pooled extends PooledConn = Conn> {

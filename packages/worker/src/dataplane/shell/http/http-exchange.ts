@@ -56,6 +56,7 @@ import {
   type BackendRequester,
   ConnectAttempts,
   type ConnectEffect,
+  type Liveness,
   POOL_RESPONSE_MS_MAX,
   type RejectEffect,
 } from "../upstream.ts";
@@ -65,6 +66,8 @@ import { RequestWatch } from "./request-watch.ts";
 
 const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 const STALLED_REMEDY = "To wait longer, set the service label skein.http.buffer-body=off.";
+/** A request has left a silent node by then: its link misses a ping, and a tick follows. */
+const SILENT_MOVE_MS = 4000;
 /** A finished reader, shared by all responses that arrive in one read. */
 const NO_BODY = new HttpBodyReader({ kind: "none" });
 
@@ -83,6 +86,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Set if the port's gate has let the request pass. */
   admitted: AdmittedRequest | undefined;
   readonly watch: RequestWatch;
+  /** The response's bytes go straight to the client. Only the start of a head is held. */
+  readonly borrowsData: boolean;
   readonly #owner: ExchangeOwner;
   readonly #id: number;
   readonly #attempts: ConnectAttempts;
@@ -97,6 +102,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #ticket: AdmissionTicket | undefined;
   #connect: ConnectEffect | undefined;
   #upstream: Conn | undefined;
+  #liveness: Liveness | undefined;
   #responseBytes: Buffer = EMPTY;
   /** Holds `#responseBytes` while they are a long part of a head. */
   #partial: HeadBuffer | undefined;
@@ -114,6 +120,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.head = head;
     this.origin = owner.context.policy.findOrigin(owner, owner.conn.isSecure === true, head);
     this.#owner = owner;
+    this.borrowsData = owner.conn.copiesWrites === true;
     this.#request = new HttpBodyReader(head.framing);
     this.watch = new RequestWatch(owner.context, head, this.origin.client.address);
     if (!this.wantsBody()) this.watch.arrived();
@@ -252,7 +259,16 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const needsNew = isOnce && connect.target.kind === "remote" && !this.#mayReuseStream();
     const pooled = this.#mayPool() && !needsNew ? pool.take(connect, isOnce) : undefined;
     if (isOnce) this.#reused ??= pooled?.reusable;
-    this.#attempts.begin(connect, pooled);
+    this.#attempts.begin(connect, pooled, this.#mayGoWithPing());
+  }
+
+  /** Such a request can still move to another task if the node turns out to be silent. */
+  #mayGoWithPing(): boolean {
+    const { method, framing } = this.head;
+    if (method !== "GET" && method !== "HEAD") return false;
+    if (bodyBytes(framing) !== 0) return false;
+    const { answerWithinMs } = this.#owner.context.options(this.service);
+    return answerWithinMs === 0 || answerWithinMs > SILENT_MOVE_MS;
   }
 
   abort(attempt: number): void {
@@ -265,6 +281,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (this.#upstream !== undefined) this.#leaveTask();
     this.#connect = upstream.connect;
     this.#upstream = upstream.conn;
+    this.#liveness = upstream.liveness;
     this.task = upstream.connect.taskId;
     upstream.conn.listen(this);
     const { peer, context, server } = this.#owner;
@@ -354,7 +371,12 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.watch.checkLink();
     if (this.#replay === undefined || !isSafe(this.head.method)) return;
     this.#isHedged = true;
-    this.#owner.context.submit({ kind: "hedge", id: this.#id });
+    this.#owner.context.submit({ kind: "hedge", id: this.#id, isFree: this.#isStranded() });
+  }
+
+  /** The request went out with a ping, and the node has answered neither. */
+  #isStranded(): boolean {
+    return this.#liveness?.isConfirmed === false && this.#upstream?.isSilent?.() === true;
   }
 
   /** The client is gone. */
@@ -394,16 +416,19 @@ export class HttpExchange implements BackendRequester, ConnEvents {
       if (!this.#owner.heads.reserve("response", headBytes)) {
         return this.#fail(502, "too many responses with large headers are in progress");
       }
-      if (parsed.kind === "more") {
-        this.#partial ??= HeadBuffer.begin(this.#responseBytes);
-        return;
-      }
+      if (parsed.kind === "more") return this.#holdHeadStart();
       if (this.#maybeAskOtherVersion(parsed.head)) return;
       this.#partial = undefined;
       const rest = this.#responseBytes.subarray(parsed.length);
       this.#responseBytes = rest;
       this.#handleHead(parsed.head, rest);
     }
+  }
+
+  #holdHeadStart(): void {
+    if (this.#partial !== undefined) return;
+    this.#responseBytes = Buffer.from(this.#responseBytes);
+    this.#partial = HeadBuffer.begin(this.#responseBytes);
   }
 
   /** Fast path: forwards a response that arrived in one read with a single write. */
@@ -493,11 +518,12 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#upstream = undefined;
     const isRequestComplete = this.#request.isComplete();
     const isSent = this.#buffer?.isSent ?? isRequestComplete;
-    const isFresh = this.#owner.context.now() - this.#respondedAt < POOL_RESPONSE_MS_MAX;
+    const sendingMs = this.#owner.context.now() - this.#respondedAt;
+    const isFresh = sendingMs < POOL_RESPONSE_MS_MAX;
     const reuse = clean && isSent && isFresh && this.#reusable && this.#mayPool();
     if (reuse && upstream && connect) this.#owner.context.pool.put(connect, upstream);
     else discard(upstream);
-    this.#finish();
+    this.#finish(sendingMs);
     this.#owner.done(isRequestComplete && !this.#closes);
   }
 
@@ -510,9 +536,10 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (this.#replay === undefined || !isIdempotent(this.head.method)) {
       return this.#failByTask(502, "the task closed the connection before responding");
     }
+    const isFree = this.#isStranded();
     this.watch.taskFailed();
     this.#leaveTask();
-    this.#owner.context.submit({ kind: "lost", id: this.#id });
+    this.#owner.context.submit({ kind: "lost", id: this.#id, isFree });
   }
 
   #startAgain(): void {
@@ -583,13 +610,13 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     return `${name}=${key}; Path=/; HttpOnly; SameSite=Lax`;
   }
 
-  #finish(): void {
+  #finish(sendingMs?: number): void {
     this.#over = true;
     this.#dropUpstream();
     this.watch.close();
     this.#attempts.abortAll();
     this.#buffer?.close();
-    this.#ticket?.close();
+    this.#ticket?.close(sendingMs);
     const { context } = this.#owner;
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });

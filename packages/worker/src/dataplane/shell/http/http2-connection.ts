@@ -58,7 +58,7 @@ export class Http2Connection implements IngressClient {
   readonly #session: ServerHttp2Session;
   readonly server: ServerAddress;
   readonly #peer: ProxyAddress;
-  readonly #pacer = new ClientPacer<AdmissionTicket>();
+  readonly #pacer = new ClientPacer<AdmissionTicket>((next) => this.#readLine(next));
   /** Holds every stream whose response has not been sent in full. */
   #open: ServerHttp2Stream[] = [];
   #activeAt: number;
@@ -66,6 +66,8 @@ export class Http2Connection implements IngressClient {
   #endedAt: number | undefined;
   /** What the TCP handle had been given at the last tick. */
   #writtenBytes = 0;
+  /** Nothing was sent between the last two ticks. */
+  #isQuiet = false;
 
   constructor(context: IngressContext, socket: TLSSocket, server: ServerAddress) {
     this.#context = context;
@@ -104,9 +106,8 @@ export class Http2Connection implements IngressClient {
 
   /** `close` sends GOAWAY: open requests finish, and the client reconnects for new ones. */
   tick(now: number): void {
-    const isQuiet = this.#readIfQuiet();
-    const started = this.#pacer.tick(now, (next) => this.#readLine(next, isQuiet));
-    for (const ticket of started) ticket.resume();
+    this.#isQuiet = this.#readIfQuiet();
+    for (const ticket of this.#pacer.tick(now)) ticket.resume();
 
     this.#open = this.#open.filter(isOpen);
     if (this.#open.length > 0) this.#activeAt = now;
@@ -145,9 +146,10 @@ export class Http2Connection implements IngressClient {
     return isQuiet;
   }
 
-  #readLine({ allowance }: AdmissionTicket, isQuiet: boolean): ClientLine {
+  #readLine({ allowance }: AdmissionTicket): ClientLine {
     // The client may read these only once it has another response.
-    const isPaused = (stream: ServerHttp2Stream): boolean => isQuiet && stream.writableLength > 0;
+    const isPaused = (stream: ServerHttp2Stream): boolean =>
+      this.#isQuiet && stream.writableLength > 0;
     const queuedBytes = this.#getHandle()?._parent.writeQueueSize ?? 0;
     return {
       isFull: queuedBytes > 0 || this.#session.state.remoteWindowSize === 0,

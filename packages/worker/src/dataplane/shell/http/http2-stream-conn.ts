@@ -13,6 +13,7 @@ import { parseResponseHeadText, type ResponseHead } from "../../http/http-head.t
 import { type TranslatedRequest, translateResponse } from "../../http/http2-headers.ts";
 import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import type { ProxyAddress } from "../../proxy-header.ts";
+import { BUFFER_POOL } from "../sockets/buffers.ts";
 import { type Conn, type ConnEvents, IGNORE_EVENTS } from "../sockets/conn.ts";
 
 const CRLF = Buffer.from("\r\n");
@@ -32,6 +33,7 @@ interface StreamOptions {
 export class Http2StreamConn implements Conn {
   readonly isSecure = true;
   readonly isHttp2 = true;
+  readonly copiesWrites = true;
   readonly meter = new BufferMeter();
   bytesRead: number;
   /** Without the framing of chunks, which the client does not get. */
@@ -102,7 +104,11 @@ export class Http2StreamConn implements Conn {
       if (this.#stream.writableEnded || part.length === 0) return;
       this.bytesWritten += part.length;
       this.queuedBytes += part.length;
-      this.#stream.write(part, this.#written);
+      const copy = BUFFER_POOL.copy(part);
+      this.#stream.write(copy, () => {
+        BUFFER_POOL.release(copy);
+        this.#written();
+      });
     });
     this.#charge();
     return this.queuedBytes <= Math.min(this.#queueBytesMax, this.meter.allowance.queueBytes);
@@ -177,7 +183,7 @@ export class Http2StreamConn implements Conn {
   }
 
   /** Node.js also calls back for the writes that a closed stream has dropped. */
-  readonly #written = (): void => {
+  #written(): void {
     if (this.#stream.closed) return this.#releaseEnd();
     if (this.#isOver) return;
     this.queuedBytes = this.#stream.writableLength;
@@ -185,7 +191,7 @@ export class Http2StreamConn implements Conn {
     if (this.queuedBytes > 0) return;
     if (this.#stream.writableEnded) this.#close(undefined);
     else this.#events.drained();
-  };
+  }
 
   /** False if HTTP/2 cannot express the head, such as one with status 700. */
   #sendHead(head: ResponseHead): boolean {

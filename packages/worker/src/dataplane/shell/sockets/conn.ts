@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import type { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import type { ProxyAddress } from "../../proxy-header.ts";
+import { READ_BUFFER } from "./buffers.ts";
 
 /** Reads up to this size may be decoded as text. Most HTTP heads fit; more is cheaper as bytes. */
 const READ_TEXT_BYTES_MAX = 2 * 1024;
@@ -61,6 +62,8 @@ export interface Conn {
    * back if the link ends first. Absent for local connections, which need no such check.
    */
   checkAlive?(onAlive: () => void): void;
+  /** True from a ping on the underlying link until its answer. */
+  awaitsPong?(): boolean;
   /** True if the process at the link's other end is about to exit. Do not pool the connection. */
   isRetiring?(): boolean;
   /** Present on a stream whose other node can replace the task's connection before a request. */
@@ -155,11 +158,11 @@ export function toPeer(address = "", port = 0): Peer {
   return { address: address.startsWith("::ffff:") ? address.slice(7) : address, port };
 }
 
-/** Delivers a read from the shared buffer, which the next read overwrites. */
-export function deliverSharedRead(events: ConnEvents, shared: Buffer, count: number): void {
+/** Delivers the start of the read buffer. */
+export function deliverRead(events: ConnEvents, count: number): void {
   const isShort = count <= READ_TEXT_BYTES_MAX;
-  if (isShort && events.text?.(shared.toString("latin1", 0, count)) === true) return;
-  const bytes = shared.subarray(0, count);
+  if (isShort && events.text?.(READ_BUFFER.toString("latin1", 0, count)) === true) return;
+  const bytes = READ_BUFFER.subarray(0, count);
   events.data(events.borrowsData === true ? bytes : Buffer.from(bytes));
 }
 

@@ -9,10 +9,11 @@ import { createServer, type Server, Socket, type SocketConstructorOpts } from "n
 import { getSystemErrorName } from "node:util";
 import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX, READ_BUFFER_BYTES } from "../../../limits.ts";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
+import { BUFFER_POOL, READ_BUFFER } from "./buffers.ts";
 import {
   type Conn,
   type ConnEvents,
-  deliverSharedRead,
+  deliverRead,
   EMPTY,
   IGNORE_EVENTS,
   isPeerClosed,
@@ -27,9 +28,6 @@ import {
 import { DeferredText } from "./deferred-text.ts";
 import { socketTcp } from "./socket-tcp.ts";
 
-/** A socket whose last read was this large gets its own buffer: copying would cost more. */
-const READ_BULK_BYTES = 16 * 1024;
-
 export interface TcpHandle {
   /** May return another buffer for the next read. */
   onread: (() => Uint8Array | undefined) | undefined;
@@ -39,6 +37,7 @@ export interface TcpHandle {
   /** Makes reads reuse `buffer` instead of allocating. The caller must keep it alive. */
   useUserBuffer(buffer: Uint8Array): void;
   writeBuffer(request: TcpWriteRequest, bytes: Uint8Array): number;
+  writev(request: TcpWriteRequest, parts: readonly Uint8Array[], areBuffers: true): number;
   writeLatin1String(request: TcpWriteRequest, text: string): number;
   shutdown(request: TcpRequest): number;
   close(done?: () => void): void;
@@ -56,7 +55,7 @@ interface TcpRequest {
   oncomplete: ((status: number) => void) | undefined;
 }
 
-interface TcpWriteRequest extends TcpRequest {
+export interface TcpWriteRequest extends TcpRequest {
   handle: TcpHandle | undefined;
   buffer: Uint8Array | string | undefined;
 }
@@ -71,8 +70,6 @@ export interface TcpBinding {
   /** The result of the latest read or write on any handle. Set just before `onread`. */
   readonly lastRead: () => number;
   readonly lastWriteWasAsync: () => boolean;
-  /** The read buffer that all connections share. */
-  readonly shared: Buffer;
 }
 
 /** libuv's UV_EOF. */
@@ -126,7 +123,6 @@ function toBinding(tcp: Unknown, stream: Unknown): TcpBinding | undefined {
     newShutdown: () => new Shutdown(),
     lastRead: () => state[read] ?? 0,
     lastWriteWasAsync: () => state[async] !== 0,
-    shared: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
   };
 }
 
@@ -207,6 +203,7 @@ export function interceptConnections(
 let lastReadHandle: TcpHandle | undefined;
 
 export class RawConn implements Conn {
+  readonly copiesWrites = true;
   readonly meter = new BufferMeter();
   bytesRead = 0;
   bytesWritten = 0;
@@ -214,8 +211,6 @@ export class RawConn implements Conn {
   readonly #binding: TcpBinding;
   readonly #handle: TcpHandle;
   readonly #deferred = new DeferredText((text) => this.#send(text));
-  /** The buffer for the next read during a bulk transfer. Otherwise the shared buffer is used. */
-  #bulk: Buffer | undefined;
   #readBytes = READ_BUFFER_BYTES;
   #events: ConnEvents = IGNORE_EVENTS;
   #full = false;
@@ -250,7 +245,7 @@ export class RawConn implements Conn {
     this.#reading = true;
     if (!this.#begun) {
       this.#readBytes = this.meter.chooseReadBytes(false);
-      this.#handle.useUserBuffer(this.#sharedPart());
+      this.#handle.useUserBuffer(this.#readBuffer());
     }
     this.#begun = true;
     this.#handle.readStart();
@@ -360,40 +355,39 @@ export class RawConn implements Conn {
   #deliver(count: number): Buffer | undefined {
     lastReadHandle = this.#handle;
     this.bytesRead += count;
-    const bulk = this.#bulk;
-    if (bulk === undefined) deliverSharedRead(this.#events, this.#binding.shared, count);
-    else this.#events.data(bulk.subarray(0, count));
+    deliverRead(this.#events, count);
 
     const before = this.#readBytes;
     this.#readBytes = this.meter.chooseReadBytes(count === before);
-    // A paused socket would hold its own buffer for as long as the other side stalls.
-    const isBulk = count >= READ_BULK_BYTES && this.#reading && this.#events.borrowsData !== true;
-    this.#bulk = isBulk ? Buffer.allocUnsafeSlow(this.#readBytes) : undefined;
-    if (this.#bulk === bulk && this.#readBytes === before) return undefined;
-    return this.#bulk ?? this.#sharedPart();
+    return this.#readBytes === before ? undefined : this.#readBuffer();
   }
 
-  #sharedPart(): Buffer {
-    const { shared } = this.#binding;
-    return this.#readBytes === shared.length ? shared : shared.subarray(0, this.#readBytes);
+  /** The handle does not keep this view alive. It needs only the memory, which is never freed. */
+  #readBuffer(): Buffer {
+    return READ_BUFFER.subarray(0, this.#readBytes);
   }
 
   #send(data: Uint8Array | string): boolean {
     if (this.#closed) return true;
     const request = this.#binding.write();
+    // libuv keeps a pointer to whatever the kernel does not take at once.
+    const copy = typeof data === "string" ? data : BUFFER_POOL.copy(data);
     const status =
-      typeof data === "string"
-        ? this.#handle.writeLatin1String(request, data)
-        : this.#handle.writeBuffer(request, data);
+      typeof copy === "string"
+        ? this.#handle.writeLatin1String(request, copy)
+        : this.#handle.writeBuffer(request, copy);
     if (status !== 0) {
       this.#binding.writeIsTaken();
       this.queuedBytes += data.length;
       this.#writeFailed(status);
       return true;
     }
-    if (!this.#binding.lastWriteWasAsync()) return true;
+    if (!this.#binding.lastWriteWasAsync()) {
+      if (typeof copy !== "string") BUFFER_POOL.release(copy);
+      return true;
+    }
     this.#binding.writeIsTaken();
-    this.#await(request, data);
+    this.#await(request, copy);
     return !this.#full;
   }
 
@@ -410,6 +404,7 @@ export class RawConn implements Conn {
         // If reading pauses now, only a further write can close the connection.
         return this.#events.drained();
       }
+      if (typeof bytes !== "string") BUFFER_POOL.release(bytes);
       this.queuedBytes -= bytes.length;
       this.meter.set(this.queuedBytes);
       if (this.#endRequested && this.queuedBytes === 0) this.#sendEnd();

@@ -9,6 +9,7 @@ import { LinkTurns } from "../../link-turns.ts";
 import { LinkWindow } from "../../link-window.ts";
 import { decodeStreamMessage, StreamMessageWriter } from "../../stream-batch.ts";
 import { STREAM_HEAD_BYTES, type StreamFrame } from "../../stream-frame.ts";
+import { BUFFER_POOL } from "../sockets/buffers.ts";
 
 /** One stream of a link. */
 export interface StreamReceiver {
@@ -43,6 +44,8 @@ export class MuxLink {
   isRetiring = false;
   /** A ping has timed out, and no frame has arrived since. Only the end that dialled sets it. */
   isSilent = false;
+  /** A ping is unanswered. */
+  awaitsPong = false;
   readonly #link: Link;
   readonly #events: MuxEvents;
   readonly #streams = new Map<number, StreamReceiver>();
@@ -50,9 +53,8 @@ export class MuxLink {
   readonly #window = new LinkWindow();
   readonly #turns = new LinkTurns<StreamReceiver>();
   #isPulling = false;
-  /** Callbacks that wait for the next frame, and whether a ping is outstanding. */
+  /** Callbacks that wait for the next frame. */
   #aliveWaiters: (() => void)[] = [];
-  #isPingPending = false;
   /** Frames batched in this turn of the event loop, to send in one record and one system call. */
   readonly #unsent = new StreamMessageWriter();
   #isTurnEndScheduled = false;
@@ -134,6 +136,7 @@ export class MuxLink {
   }
 
   ping(): void {
+    this.awaitsPong = true;
     this.send(0, { kind: "ping" });
   }
 
@@ -210,7 +213,7 @@ export class MuxLink {
       case "ping":
         return this.send(0, { kind: "pong" });
       case "pong":
-        this.#isPingPending = false;
+        this.awaitsPong = false;
         return;
       case "requests":
         return this.#events.requests?.(frame.taskId, frame.count);
@@ -232,17 +235,16 @@ export class MuxLink {
 
   #endTurn(): void {
     if (this.#hasReceivedThisTurn && !this.#isClosed) this.#notifyAlive();
-    if (this.#aliveWaiters.length > 0 && !this.#isPingPending) {
-      this.#isPingPending = true;
-      this.ping();
-    }
+    if (this.#aliveWaiters.length > 0 && !this.awaitsPong) this.ping();
     this.#hasReceivedThisTurn = false;
     this.#isTurnEndScheduled = false;
     this.#flush();
   }
 
   #flush(): void {
-    for (const bytes of this.#unsent.take()) this.#link.send(bytes);
+    for (const bytes of this.#unsent.take()) {
+      this.#link.send(bytes, () => BUFFER_POOL.release(bytes));
+    }
   }
 
   #notifyAlive(): void {

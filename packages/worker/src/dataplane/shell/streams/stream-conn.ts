@@ -2,14 +2,15 @@
  * An accepted stream as a `Conn`. It performs the effects that `StreamFlow` decides. Written bytes
  * wait here until the stream has credit and the link gives it a turn.
  *
- * A socket that feeds a stream is read into the thread's shared buffer, and copied once, into its
- * frame. V8 counts new buffers towards its next full collection, so one for each read is costly.
+ * Written bytes are copied once, into the pooled buffer of their frame. The link releases it.
+ * Received bytes are borrowed from the link, so those that must wait are copied too.
  */
 import { unreachable } from "@skein/common/assert";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { PayloadQueue } from "../../payload-queue.ts";
 import { StreamFlow, type StreamFlowEffect } from "../../stream-flow.ts";
-import { copyPayload, type StreamFrame, type StreamPayload } from "../../stream-frame.ts";
+import { STREAM_HEAD_BYTES, type StreamFrame, type StreamPayload } from "../../stream-frame.ts";
+import { BUFFER_POOL } from "../sockets/buffers.ts";
 import {
   type Conn,
   type ConnEvents,
@@ -103,6 +104,7 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
       const bytes = this.#unread.shift();
       if (bytes === undefined) break;
       this.#deliver(bytes);
+      if (typeof bytes !== "string") BUFFER_POOL.release(bytes);
     }
     this.#charge();
     if (!this.#reading) return;
@@ -118,9 +120,10 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.bytesWritten += bytes.length;
 
     const fits = this.#unsent.bytes === 0 && bytes.length <= this.#flow.sendableBytes();
-    if (fits && this.#mux.isFree()) this.#perform(this.#flow.read(bytes));
+    const payload = copyPayload(bytes);
+    if (fits && this.#mux.isFree()) this.#perform(this.#flow.read(payload));
     else {
-      this.#unsent.push(copyPayload(bytes));
+      this.#unsent.push(payload);
       this.#advance();
     }
 
@@ -149,6 +152,10 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
 
   checkAlive(onAlive: () => void): void {
     this.#mux.checkAlive(onAlive);
+  }
+
+  awaitsPong(): boolean {
+    return this.#mux.awaitsPong;
   }
 
   peer(): Peer {
@@ -258,14 +265,15 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.bytesRead += payload.length;
     if (this.#reading && this.#unread.bytes === 0) return this.#deliver(payload);
 
-    this.#unread.push(payload);
+    this.#unread.push(typeof payload === "string" ? payload : BUFFER_POOL.copy(payload));
     this.#charge();
   }
 
   /** Delivered bytes count as consumed. A receiver that cannot take more calls `pause`. */
   #deliver(payload: StreamPayload): void {
     if (typeof payload !== "string") {
-      this.#events.data(Buffer.from(payload.buffer, payload.byteOffset, payload.length));
+      const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
+      this.#events.data(this.#events.borrowsData === true ? bytes : Buffer.from(bytes));
     } else if (this.#events.text?.(payload) !== true) {
       this.#events.data(Buffer.from(payload, "latin1"));
     }
@@ -294,4 +302,11 @@ export class StreamConn implements Conn, ReusableStream, StreamReceiver {
     this.#closeEmitted = true;
     this.#events.closed(this.#over.error);
   }
+}
+
+function copyPayload(payload: StreamPayload): StreamPayload {
+  if (typeof payload === "string") return payload;
+
+  const framed = BUFFER_POOL.copy(payload, STREAM_HEAD_BYTES);
+  return Object.assign(framed.subarray(STREAM_HEAD_BYTES), { framed });
 }

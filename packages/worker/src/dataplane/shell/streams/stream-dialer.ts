@@ -9,6 +9,8 @@ import type { Link, LinkCloseInfo, LinkReceiver, Network } from "@skein/common/i
 import { DIAL_TIMEOUT_MS } from "@skein/common/limits";
 import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
 import type { DataPlanePeer } from "../../protocol.ts";
+import { STREAM_CHUNK_BYTES_MAX } from "../../stream-flow.ts";
+import { STREAM_HEAD_BYTES } from "../../stream-frame.ts";
 import { MuxLink } from "./mux-link.ts";
 
 /**
@@ -182,7 +184,8 @@ class DialledLink implements LinkReceiver {
 
   dial(network: Network, target: DataPlanePeer): void {
     const { dataAddress: address, nodeId: expect } = target;
-    const dialled = network.dial({ address, path: "/stream", expect }, this);
+    const lentBytesMax = STREAM_HEAD_BYTES + STREAM_CHUNK_BYTES_MAX;
+    const dialled = network.dial({ address, path: "/stream", expect, lentBytesMax }, this);
     this.#cancel = () => dialled.cancel();
     // The handshake may go on for much longer. Meanwhile, clients prefer tasks on other nodes.
     this.#pingTimer = this.#clock.after(DIAL_TIMEOUT_MS, () => this.#onSilent());

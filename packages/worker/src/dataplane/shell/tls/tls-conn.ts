@@ -2,24 +2,31 @@
  * The plaintext side of a TLS client, read and written through the raw handle of its `TLSSocket`
  * (raw-tcp.ts explains why). The `TLSSocket` still does the closing.
  *
- * Unlike a TCP handle, this one takes one write at a time. After `readStop` it still delivers data
- * that it had already read, and the end. Both are buffered until reading resumes.
+ * Unlike a TCP handle, this one takes one write at a time, and has encrypted or copied its bytes
+ * when the call returns. After `readStop` it still delivers data that it had already read, and the
+ * end. Both are buffered until reading resumes.
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
+import { BUFFER_POOL, READ_BUFFER } from "../sockets/buffers.ts";
 import {
   type Conn,
   type ConnEvents,
-  deliverSharedRead,
+  deliverRead,
   EMPTY,
   IGNORE_EVENTS,
   type Peer,
   toPeer,
 } from "../sockets/conn.ts";
 import { DeferredText } from "../sockets/deferred-text.ts";
-import { END_OF_FILE, type TcpBinding, type TcpHandle } from "../sockets/raw-tcp.ts";
+import {
+  END_OF_FILE,
+  type TcpBinding,
+  type TcpHandle,
+  type TcpWriteRequest,
+} from "../sockets/raw-tcp.ts";
 import { SocketConn } from "../sockets/socket-tcp.ts";
 
 /** Bytes buffered from a TLS client before it has a reader: one read brings 80 KiB or so. */
@@ -45,6 +52,7 @@ export function createTlsConn(
 
 export class TlsConn implements Conn {
   readonly isSecure = true;
+  readonly copiesWrites = true;
   readonly meter = new BufferMeter();
   bytesRead = 0;
   bytesWritten = 0;
@@ -61,7 +69,7 @@ export class TlsConn implements Conn {
   #endEmitted = false;
   /** Bytes of the write in progress. Later writes are merged into the next one. */
   #writing = 0;
-  #waiting: (Uint8Array | string)[] = [];
+  #waiting: Buffer[] = [];
   #waitingBytes = 0;
   #full = false;
   #endRequested = false;
@@ -81,7 +89,7 @@ export class TlsConn implements Conn {
     handle.onread = () => void this.#read();
     handle.onerror = ({ message }) => this.#finish(message);
     // The handle is already reading, and would put the first bytes into a buffer of its own.
-    handle.useUserBuffer(binding.shared);
+    handle.useUserBuffer(READ_BUFFER);
     handle.readStop();
     secured.once("close", () => this.#finish("closed"));
   }
@@ -158,10 +166,8 @@ export class TlsConn implements Conn {
 
   #deliver(count: number): void {
     this.bytesRead += count;
-    const { shared } = this.#binding;
-    if (this.#reading && this.#early.length === 0)
-      return deliverSharedRead(this.#events, shared, count);
-    this.#early = Buffer.concat([this.#early, shared.subarray(0, count)]);
+    if (this.#reading && this.#early.length === 0) return deliverRead(this.#events, count);
+    this.#early = Buffer.concat([this.#early, READ_BUFFER.subarray(0, count)]);
     this.#charge();
     if (this.#early.length > TLS_EARLY_BYTES_MAX) this.#finish("more bytes than one read brings");
   }
@@ -196,21 +202,37 @@ export class TlsConn implements Conn {
     if (this.#writing === 0 && this.#deferred.add(data)) return true;
     this.#deferred.flush();
     if (this.#writing === 0) this.#send(data);
-    else {
-      this.#waiting.push(data);
-      this.#waitingBytes += data.length;
-    }
+    else this.#hold(data);
     this.#charge();
     this.#full ||= this.queuedBytes > this.meter.allowance.queueBytes;
     return !this.#full;
   }
 
-  #send(data: Uint8Array | string): void {
-    if (this.#closed) return;
+  #hold(data: Uint8Array | string): void {
+    const copy = typeof data === "string" ? Buffer.from(data, "latin1") : BUFFER_POOL.copy(data);
+    this.#waiting.push(copy);
+    this.#waitingBytes += data.length;
+  }
+
+  #beginWrite(bytes: number): TcpWriteRequest {
     const request = this.#binding.write();
     this.#binding.writeIsTaken();
-    this.#writing = data.length;
+    this.#writing = bytes;
     request.oncomplete = (status) => this.#sent(status);
+    return request;
+  }
+
+  #sendWaiting(): void {
+    const status = this.#handle.writev(this.#beginWrite(this.#waitingBytes), this.#waiting, true);
+    for (const copy of this.#waiting) BUFFER_POOL.release(copy);
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    if (status !== 0) this.#finish(getSystemErrorName(status));
+  }
+
+  #send(data: Uint8Array | string): void {
+    if (this.#closed) return;
+    const request = this.#beginWrite(data.length);
     const status =
       typeof data === "string"
         ? this.#handle.writeLatin1String(request, data)
@@ -222,12 +244,8 @@ export class TlsConn implements Conn {
     if (this.#closed) return;
     if (status !== 0) return this.#finish(getSystemErrorName(status));
     this.#writing = 0;
-    const waiting = this.#waiting;
-    if (waiting.length > 0) {
-      this.#waiting = [];
-      this.#waitingBytes = 0;
-      this.#send(concatParts(waiting));
-    } else if (this.#endRequested) this.#sendEnd();
+    if (this.#waiting.length > 0) this.#sendWaiting();
+    else if (this.#endRequested) this.#sendEnd();
     this.#charge();
     if (this.#full && this.#writing <= this.meter.allowance.queueBytes / 2) {
       this.#full = false;
@@ -258,12 +276,4 @@ export class TlsConn implements Conn {
     this.#waiting = [];
     events.closed(error);
   }
-}
-
-function concatParts(parts: readonly (Uint8Array | string)[]): Uint8Array | string {
-  const [first = EMPTY] = parts;
-  if (parts.length === 1) return first;
-  return Buffer.concat(
-    parts.map((part) => (typeof part === "string" ? Buffer.from(part, "latin1") : part)),
-  );
 }
