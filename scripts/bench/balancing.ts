@@ -54,7 +54,7 @@ async function compare(
   const measureRate = async (port: number, connections: number): Promise<number> => {
     const samples = await Promise.all(
       addresses.map((host) =>
-        runH2load(`https://${host}:${port}/small`, [], bodyFile, connections),
+        runH2load(`https://${host}:${port}/small`, [], { bodyFile, connections }),
       ),
     );
     return samples.reduce((sum, { rate }) => sum + rate, 0);

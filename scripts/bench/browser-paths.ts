@@ -121,8 +121,11 @@ export async function startSkeinPaths(
   }));
 }
 
-/** Adds the processes that it starts to `started`. */
+export type ProxyName = keyof typeof PROXIES;
+
+/** The proxies come first, then bare Node.js. Adds the processes that it starts to `started`. */
 export async function startPeerPaths(
+  proxies: readonly ProxyName[],
   directory: string,
   pemFile: string,
   started: PeerProcess[],
@@ -130,10 +133,6 @@ export async function startPeerPaths(
   const taskPort = await findFreePort();
   const task = [process.execPath, "-e", TASK, `${taskPort}`, "127.0.0.1"];
   started.push(new PeerProcess(task, join(directory, "task.log")));
-  const write = (name: string, text: string): string => {
-    writeFileSync(join(directory, name), text);
-    return join(directory, name);
-  };
   const start = async (name: string, command: (port: number) => readonly string[]) => {
     const port = await findFreePort();
     const peer = new PeerProcess(command(port), join(directory, `${port}.log`));
@@ -151,26 +150,33 @@ export async function startPeerPaths(
     join(directory, "relay.log"),
   );
   started.push(relay);
-  const haproxy = await start("HAProxy", (port) => [
-    ...["sh", "-c", 'exec haproxy -db -f "$0" >/dev/null'],
-    write("haproxy.cfg", configureHaproxy(port, taskPort, pemFile)),
-  ]);
-  const caddy = await start("Caddy", (port) => [
-    ...["env", "GOMAXPROCS=1", `HOME=${directory}`, "caddy", "run", "--config"],
-    write("Caddyfile", configureCaddy(port, taskPort, pemFile)),
-  ]);
+  const paths: BrowserPath[] = [];
+  for (const name of proxies) {
+    const path = await start(name, (port) => PROXIES[name]({ port, taskPort, pemFile, directory }));
+    // The first one is compared with both paths of Skein.
+    paths.push(paths.length === 0 ? path : { ...path, only: "local" });
+  }
   const one = await start("bare Node.js", (port) => node(BARE_PROXY, port, taskPort, "net"));
   const two = await start("two bare Node.js", (port) => node(BARE_PROXY, port, relayPort, "tls"));
   return [
-    haproxy,
-    { ...caddy, only: "local" },
+    ...paths,
     { ...one, only: "local" },
     { ...two, only: "remote", pids: [...two.pids, must(relay.pid, "the pid of the relay")] },
   ];
 }
 
-function configureHaproxy(port: number, taskPort: number, pemFile: string): string {
-  return `global
+interface ProxySetup {
+  readonly port: number;
+  readonly taskPort: number;
+  readonly pemFile: string;
+  readonly directory: string;
+}
+
+/** Each writes its configuration, and returns its command. */
+const PROXIES = { HAProxy: configureHaproxy, Caddy: configureCaddy, Traefik: configureTraefik };
+
+function configureHaproxy({ port, taskPort, pemFile, directory }: ProxySetup): readonly string[] {
+  const text = `global
   nbthread 1
   maxconn 1000
   log stdout format raw local0
@@ -187,10 +193,33 @@ listen web
   bind 127.0.0.1:${port} ssl crt ${pemFile} alpn h2,http/1.1
   server task 127.0.0.1:${taskPort}
 `;
+  const file = join(directory, "haproxy.cfg");
+  writeFileSync(file, text);
+  return ["sh", "-c", 'exec haproxy -db -f "$0" >/dev/null', file];
 }
 
-function configureCaddy(port: number, taskPort: number, pemFile: string): string {
-  return `{
+function configureTraefik({ port, taskPort, pemFile, directory }: ProxySetup): readonly string[] {
+  const servers = [{ url: `http://127.0.0.1:${taskPort}` }];
+  const http = {
+    routers: { web: { rule: "PathPrefix(`/`)", service: "web", tls: {} } },
+    services: { web: { loadBalancer: { servers } } },
+  };
+  const defaultCertificate = { certFile: pemFile, keyFile: pemFile };
+  const file = join(directory, "traefik.yml");
+  writeFileSync(
+    file,
+    JSON.stringify({ http, tls: { stores: { default: { defaultCertificate } } } }),
+  );
+  return [
+    ...["env", "GOMAXPROCS=1", "traefik", "--global.checknewversion=false"],
+    `--entrypoints.web.address=127.0.0.1:${port}`,
+    `--providers.file.filename=${file}`,
+    "--accesslog.filepath=/dev/null",
+  ];
+}
+
+function configureCaddy({ port, taskPort, pemFile, directory }: ProxySetup): readonly string[] {
+  const text = `{
   admin off
   auto_https off
   servers {
@@ -208,4 +237,7 @@ https://:${port} {
   reverse_proxy 127.0.0.1:${taskPort}
 }
 `;
+  const file = join(directory, "Caddyfile");
+  writeFileSync(file, text);
+  return ["env", "GOMAXPROCS=1", `HOME=${directory}`, "caddy", "run", "--config", file];
 }

@@ -3,25 +3,59 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LocalCluster } from "../../test/support/local-cluster.ts";
-import { type BrowserPath, startPeerPaths, startSkeinPaths } from "./browser-paths.ts";
-import { type H2loadSample, runH2load } from "./h2load.ts";
+import {
+  type BrowserPath,
+  type ProxyName,
+  startPeerPaths,
+  startSkeinPaths,
+} from "./browser-paths.ts";
+import { type H2loadOptions, type H2loadSample, runH2load } from "./h2load.ts";
 import { createCertificate } from "./ingress-routes.ts";
 import type { PeerProcess } from "./peer-process.ts";
 import { reportSamples } from "./report.ts";
+import { readProgramVersion } from "./requirements.ts";
 import { takeTurns } from "./turns.ts";
 
 export const POST_BYTES = 500;
 /** Runs before the first measured one. The JIT compiler needs about 15,000 requests of a kind. */
 const WARM_UP_RUNS = 4;
 
-interface Load {
+interface Load extends Omit<H2loadOptions, "bodyFile"> {
   readonly name: string;
   readonly target: string;
-  readonly bodyFile?: string;
+  readonly isPost?: boolean;
 }
 
-/** With `baseline`, a built checkout, that build takes the place of the other proxies. */
-export async function benchBrowser(rounds: number, baseline?: string): Promise<void> {
+const GET: Load = { name: "GET of 10 kB", target: "/small" };
+const POST: Load = { name: "POST", target: "/small", isPost: true };
+const LARGE: Load = { name: "GET of 1 MB", target: "/large", streams: 1 };
+const LONE: Load = { name: "GET of one client", target: "/small", connections: 1, streams: 1 };
+
+interface Comparison {
+  readonly bench: string;
+  readonly rounds: number;
+  readonly loads: readonly Load[];
+  readonly proxies: readonly ProxyName[];
+  /** A built checkout, which takes the place of the proxies. */
+  readonly baseline?: string;
+}
+
+export function benchBrowser(rounds: number): Promise<void> {
+  return runLoads({ bench: "browser", rounds, loads: [GET, POST], proxies: ["HAProxy", "Caddy"] });
+}
+
+export function benchLargeResponses(rounds: number): Promise<void> {
+  const proxies: ProxyName[] = readProgramVersion("traefik") === undefined ? [] : ["Traefik"];
+  return runLoads({ bench: "large-responses", rounds, loads: [GET, LARGE, LONE], proxies });
+}
+
+export function benchBrowserPaired(rounds: number, baseline: string): Promise<void> {
+  const loads = [GET, POST, LARGE];
+  return runLoads({ bench: "browser", rounds, loads, proxies: [], baseline });
+}
+
+async function runLoads(comparison: Comparison): Promise<void> {
+  const { loads, proxies, baseline } = comparison;
   const directory = mkdtempSync(join(tmpdir(), "skein-bench-"));
   const [pemFile, bodyFile] = [join(directory, "site.pem"), join(directory, "body")];
   const cluster = new LocalCluster("bench");
@@ -33,18 +67,16 @@ export async function benchBrowser(rounds: number, baseline?: string): Promise<v
     const ours = await startSkeinPaths(cluster, directory, pemFile);
     const peers =
       old === undefined
-        ? await startPeerPaths(directory, pemFile, started)
+        ? await startPeerPaths(proxies, directory, pemFile, started)
         : (await startSkeinPaths(old, directory, pemFile)).map((path) => ({
             ...path,
             name: "last release",
             only: path.name,
           }));
-    const loads: readonly Load[] = [
-      { name: "GET of 10 kB", target: "/small" },
-      { name: "POST", target: "/small", bodyFile },
-      { name: "GET of 1 MB", target: "/large" },
-    ];
-    for (const load of loads) await compare(load, ours, peers, rounds);
+    for (const load of loads) {
+      const options = { ...load, bodyFile: load.isPost ? bodyFile : undefined };
+      await compare(comparison, options, ours, peers);
+    }
   } finally {
     await Promise.all(started.map((peer) => peer.stop()));
     await Promise.all([cluster.down(), old?.down()]);
@@ -53,12 +85,12 @@ export async function benchBrowser(rounds: number, baseline?: string): Promise<v
 }
 
 async function compare(
-  load: Load,
+  { bench, rounds }: Comparison,
+  load: Load & H2loadOptions,
   ours: readonly BrowserPath[],
   peers: readonly BrowserPath[],
-  rounds: number,
 ): Promise<void> {
-  const run = ({ url, pids }: BrowserPath) => runH2load(url + load.target, pids, load.bodyFile);
+  const run = ({ url, pids }: BrowserPath) => runH2load(url + load.target, pids, load);
   await takeTurns(WARM_UP_RUNS, [...ours, ...peers.slice(-2)], run);
   const paths = [...ours, ...peers];
   const samples = await takeTurns(rounds, paths, run);
@@ -74,8 +106,8 @@ async function compare(
         name: peer.name,
         values: valuesOf(peer, field),
       });
-      reportSamples({ bench: "browser", ...rate }, valuesOf(path, "rate"), theirs("rate"));
-      const about = { bench: "browser", secondary: !isMain, ...cpu };
+      reportSamples({ bench, ...rate }, valuesOf(path, "rate"), theirs("rate"));
+      const about = { bench, secondary: !isMain, ...cpu };
       reportSamples(about, valuesOf(path, "cpuMicros"), theirs("cpuMicros"));
     }
   }

@@ -13,15 +13,25 @@ export interface H2loadSample {
 const SECONDS = 1;
 const TIMEOUT_MS = 20_000;
 
-/** `bodyFile` makes the requests POSTs. Rejects if a request fails, or HTTP/2 is not used. */
+export interface H2loadOptions {
+  /** Makes the requests POSTs. */
+  readonly bodyFile?: string | undefined;
+  readonly connections?: number | undefined;
+  /** The open requests of each connection. */
+  readonly streams?: number;
+}
+
+/** Browsers choose this one. Left alone, h2load would get AES-256 from some of the proxies. */
+const CIPHER = "--tls13-ciphers=TLS_AES_128_GCM_SHA256";
+
+/** Rejects if a request fails, or HTTP/2 is not used. */
 export async function runH2load(
   url: string,
   pids: readonly number[],
-  bodyFile?: string,
-  connections = 8,
+  { bodyFile, connections = 8, streams = 4 }: H2loadOptions = {},
 ): Promise<H2loadSample> {
   const body = bodyFile === undefined ? [] : ["--data", bodyFile];
-  const load = [`--clients=${connections}`, "--max-concurrent-streams=4"];
+  const load = [`--clients=${connections}`, `--max-concurrent-streams=${streams}`, CIPHER];
   const args = ["--duration", `${SECONDS}`, ...load, ...body];
   const before = readCpuMicroseconds(...pids);
   const { stdout } = await promisify(execFile)("h2load", [...args, url], { timeout: TIMEOUT_MS });

@@ -17,6 +17,11 @@ connections to the plain process. It parses no head, forwards no header, and wri
 remote path, it passes each request over TLS to a second one, which gives each POST a new
 connection.`;
 
+const LARGE_METHOD = `The paths and the GETs of 10 kB are those of a browser, above. Eight
+connections ask for 1 MB, one response at a time. One client has a single request of 10 kB open, so
+its rate shows the latency. Traefik has one core, logs to \`/dev/null\`, and reaches the task on
+loopback. Skein's remote path encrypts each byte twice, as that of the two bare relays does.`;
+
 const BALANCING_METHOD = `The requests and the task are those of a browser, above. Two services
 have a replica on each of three workers. One has \`skein.lb.policy=prefer-local\`, and the other the
 default. An h2load at each worker keeps 12 requests open, or 32, of which \`prefer-local\` sends a
@@ -52,6 +57,18 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     page: { title: "Requests of a browser", method: BROWSER_METHOD },
     run: async ({ rounds }) => (await import("./browser.ts")).benchBrowser(rounds),
   },
+  "large-responses": {
+    measures: "Large responses, and the requests of one client, beside Traefik and bare Node.js",
+    argument: { counts: "rounds", full: 7, short: 3, max: 15 },
+    needs: ["crun", "h2load"],
+    peers: ["traefik"],
+    page: {
+      title: "Large responses and lone requests",
+      method: LARGE_METHOD,
+      options: { rounds: 7, short: false },
+    },
+    run: async ({ rounds }) => (await import("./browser.ts")).benchLargeResponses(rounds),
+  },
   "browser-paired": {
     measures: "The requests of `browser`, in turns with the last release",
     purpose: "Guards that a release does not slow the ingress",
@@ -59,7 +76,7 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
     needs: ["crun", "h2load"],
     run: async ({ rounds }) => {
       const { prepareBaseline } = await import("./engines.ts");
-      await (await import("./browser.ts")).benchBrowser(rounds, prepareBaseline());
+      await (await import("./browser.ts")).benchBrowserPaired(rounds, prepareBaseline());
     },
   },
   balancing: {

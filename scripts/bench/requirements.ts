@@ -1,7 +1,7 @@
 /** The programs and privileges that benchmarks use, and how to get them. */
 import { spawnSync } from "node:child_process";
 
-/** Each program's Debian package, and the argument that prints its version. */
+/** Each program's Debian package, if it has one, and the argument that prints its version. */
 const PROGRAMS = {
   busybox: ["busybox-static", "--help"],
   caddy: ["caddy", "version"],
@@ -22,6 +22,7 @@ const PROGRAMS = {
   restic: ["restic", "version"],
   runc: ["runc", "--version"],
   socat: ["socat", "-V"],
+  traefik: [undefined, "version"],
   wrk: ["wrk", "--version"],
 } as const;
 
@@ -50,6 +51,8 @@ export function listMissingRequirements(all: readonly BenchRequirement[] = []): 
   return all.flatMap((name) => {
     if (name === "root") return process.getuid?.() === 0 ? [] : "namespaces need root: use sudo";
     if (readProgramVersion(name) !== undefined) return [];
-    return `${name} is not on PATH: install Debian's package ${PROGRAMS[name][0]}`;
+    const [debian] = PROGRAMS[name];
+    const remedy = debian === undefined ? "it from conda-forge" : `Debian's package ${debian}`;
+    return `${name} is not on PATH: install ${remedy}`;
   });
 }

@@ -113,7 +113,7 @@ export interface DialTarget {
   readonly isSilent?: boolean;
   /** Offers only a cipher that listeners reject at no cost. Their rejection is `protocol`. */
   readonly isProbe?: boolean;
-  /** Messages up to this size may be views of one buffer, valid only during the call of `message`. */
+  /** Messages up to this size may be views of one buffer, which last only for their call. */
   readonly lentBytesMax?: number;
 }
 

@@ -30,6 +30,18 @@ import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
 import { StoppingTasks } from "./stopping-tasks.ts";
 import type { StreamErrorCode } from "./stream-frame.ts";
 
+/** A request needs another task. */
+interface RequestMove {
+  /**
+   * `lost`: its backend failed before the client got a byte from it, and it is retryable. `hedge`:
+   * it is safe, and waits for a response from a silent node. That is repeated while it lasts.
+   */
+  readonly kind: "lost" | "hedge";
+  readonly id: number;
+  /** The move does not count against the retry budget (connections.ts, C8). */
+  readonly isFree?: boolean;
+}
+
 export type DataPlaneInput =
   | MessageToDataPlane
   /** The addresses on which every published port listens. */
@@ -43,16 +55,13 @@ export type DataPlaneInput =
   | { readonly kind: "closed"; readonly id: number }
   /** The task answered a request with 101. */
   | { readonly kind: "upgraded"; readonly id: number }
-  /** The backend failed before the client got a byte from it, and the request is retryable. */
-  | { readonly kind: "lost"; readonly id: number; readonly isFree?: boolean }
+  | RequestMove
   /** No byte of the request was written to its task, so it needs a backend again. */
   | { readonly kind: "unsent"; readonly id: number }
   /** The task answered with 5xx, here or at another node. */
   | { readonly kind: "server-error"; readonly taskId: TaskId }
   /** The task lacks the requested file, and another version serves too. */
   | { readonly kind: "missed"; readonly id: number }
-  /** A safe request waits for a response from a silent node. Repeated while that lasts. */
-  | { readonly kind: "hedge"; readonly id: number; readonly isFree?: boolean }
   /** The task of a hedged request has responded after all. */
   | { readonly kind: "cancel-hedge"; readonly id: number }
   /** A linked node stopped responding, or responds again. */
@@ -221,14 +230,13 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       case "cancel-hedge":
         return this.#connections.stopConnecting(input.id);
       case "lost":
-        return this.#lost(now, input.id, input.isFree);
+      case "hedge":
+        return this.#move(now, input);
       case "server-error":
         return this.#serverError(input.taskId);
       case "unsent":
       case "missed":
         return this.#connections[input.kind](now, input.id);
-      case "hedge":
-        return this.#connections.hedge(now, input.id, input.isFree);
       case "turn":
         return this.#turn(input);
       case "node-silent":
@@ -364,7 +372,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       : [...effects, ...this.#prober.suspect(now, task, "refused")];
   }
 
-  #lost(now: Instant, id: number, isFree?: boolean): readonly DataPlaneEffect[] {
+  #move(now: Instant, { kind, id, isFree }: RequestMove): readonly DataPlaneEffect[] {
+    if (kind === "hedge") return this.#connections.hedge(now, id, isFree);
     const task = this.#connections.serving(id);
     const effects = this.#connections.lost(now, id, isFree);
     return task === undefined ? effects : [...effects, ...this.#prober.suspect(now, task, "lost")];

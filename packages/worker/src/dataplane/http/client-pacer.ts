@@ -15,7 +15,7 @@ const OPEN_MIN = 2;
 /** The time that open requests get to fill the client's line, before more start. */
 const PROBE_MS = 900;
 const PAUSE_MS_MAX = 15_000;
-/** A response that passes in this time, from its first byte to its last, has held no buffer long. */
+/** A response counts as taken at once if its last byte passes this soon after its first. */
 const AT_ONCE_MS = 100;
 
 export interface ClientLine {

@@ -11,10 +11,11 @@
 
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
 import { stickyCookieValue } from "../../balancer.ts";
+import { mayGoWithPing } from "../../http/early-send.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
 import { bodyBytes } from "../../http/http-fields.ts";
 import type { RequestHead, ResponseHead } from "../../http/http-head.ts";
-import { parseResponseHead, parseResponseHeadText } from "../../http/http-head.ts";
+import { parseResponseHeadText } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
   describeForwarding,
@@ -30,10 +31,10 @@ import {
   wantsUpgrade,
 } from "../../http/http-rewrite.ts";
 import { setBodyLength, setResponseHeaders } from "../../http/label-rewrite.ts";
-import { HeadBuffer } from "../../http/large-heads.ts";
 import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
+import { ResponseHeadReader } from "../../http/response-heads.ts";
 import { encodeProxyHeader } from "../../proxy-header.ts";
 import { AdmissionTicket } from "../buffer-admission.ts";
 import type { ExchangeOwner } from "../ingress-context.ts";
@@ -47,7 +48,6 @@ import {
   type Conn,
   type ConnEvents,
   discard,
-  EMPTY,
   IGNORE_EVENTS,
   type ReusableStream,
   writeHeadAndBody,
@@ -66,8 +66,6 @@ import { RequestWatch } from "./request-watch.ts";
 
 const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 const STALLED_REMEDY = "To wait longer, set the service label skein.http.buffer-body=off.";
-/** A request has left a silent node by then: its link misses a ping, and a tick follows. */
-const SILENT_MOVE_MS = 4000;
 /** A finished reader, shared by all responses that arrive in one read. */
 const NO_BODY = new HttpBodyReader({ kind: "none" });
 
@@ -103,9 +101,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #connect: ConnectEffect | undefined;
   #upstream: Conn | undefined;
   #liveness: Liveness | undefined;
-  #responseBytes: Buffer = EMPTY;
-  /** Holds `#responseBytes` while they are a long part of a head. */
-  #partial: HeadBuffer | undefined;
+  #heads = new ResponseHeadReader();
   #responseBody: HttpBodyReader | undefined;
   #isHedged = false;
   #hasMissed = false;
@@ -254,21 +250,13 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   connect(connect: ConnectEffect): void {
     this.service = connect.service;
     this.#owner.setService(connect.service);
-    const { pool } = this.#owner.context;
+    const { context } = this.#owner;
     const isOnce = !isIdempotent(this.head.method);
     const needsNew = isOnce && connect.target.kind === "remote" && !this.#mayReuseStream();
-    const pooled = this.#mayPool() && !needsNew ? pool.take(connect, isOnce) : undefined;
+    const pooled = this.#mayPool() && !needsNew ? context.pool.take(connect, isOnce) : undefined;
     if (isOnce) this.#reused ??= pooled?.reusable;
-    this.#attempts.begin(connect, pooled, this.#mayGoWithPing());
-  }
-
-  /** Such a request can still move to another task if the node turns out to be silent. */
-  #mayGoWithPing(): boolean {
-    const { method, framing } = this.head;
-    if (method !== "GET" && method !== "HEAD") return false;
-    if (bodyBytes(framing) !== 0) return false;
-    const { answerWithinMs } = this.#owner.context.options(this.service);
-    return answerWithinMs === 0 || answerWithinMs > SILENT_MOVE_MS;
+    const { answerWithinMs } = context.options(this.service);
+    this.#attempts.begin(connect, pooled, mayGoWithPing(this.head, answerWithinMs));
   }
 
   abort(attempt: number): void {
@@ -404,36 +392,24 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   data(bytes: Buffer): void {
     if (this.#responseBody !== undefined) return this.#forwardBody(bytes, "");
-    const held = this.#responseBytes;
-    this.#responseBytes =
-      held.length === 0 ? bytes : (this.#partial?.append(bytes) ?? Buffer.concat([held, bytes]));
+    const heads = this.#heads;
+    heads.add(bytes);
     while (this.#responseBody === undefined && !this.#over) {
-      const checked = this.#partial?.checkedBytes;
-      const parsed = parseResponseHead(this.#responseBytes, this.head.method, checked);
+      const parsed = heads.next(this.head.method);
       if (parsed.kind === "bad")
         return this.#failByTask(502, `invalid response from the task: ${parsed.reason}`);
-      const headBytes = parsed.kind === "more" ? this.#responseBytes.length : parsed.length;
+      const headBytes = parsed.kind === "more" ? heads.unread.length : parsed.length;
       if (!this.#owner.heads.reserve("response", headBytes)) {
         return this.#fail(502, "too many responses with large headers are in progress");
       }
-      if (parsed.kind === "more") return this.#holdHeadStart();
-      if (this.#maybeAskOtherVersion(parsed.head)) return;
-      this.#partial = undefined;
-      const rest = this.#responseBytes.subarray(parsed.length);
-      this.#responseBytes = rest;
-      this.#handleHead(parsed.head, rest);
+      if (parsed.kind === "more" || this.#maybeAskOtherVersion(parsed.head)) return;
+      this.#handleHead(parsed.head, heads.unread);
     }
-  }
-
-  #holdHeadStart(): void {
-    if (this.#partial !== undefined) return;
-    this.#responseBytes = Buffer.from(this.#responseBytes);
-    this.#partial = HeadBuffer.begin(this.#responseBytes);
   }
 
   /** Fast path: forwards a response that arrived in one read with a single write. */
   text(text: string): boolean {
-    if (this.#responseBody !== undefined || this.#responseBytes.length > 0 || this.#over)
+    if (this.#responseBody !== undefined || this.#heads.unread.length > 0 || this.#over)
       return false;
     const end = text.indexOf("\r\n\r\n");
     if (end < 0) return false;
@@ -551,8 +527,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** Drops the connection to the task and what it has sent, before the request goes to another. */
   #leaveTask(): void {
     this.#dropUpstream();
-    this.#responseBytes = EMPTY;
-    this.#partial = undefined;
+    this.#heads = new ResponseHeadReader();
     this.retries += 1;
   }
 

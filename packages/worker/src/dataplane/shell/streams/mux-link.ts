@@ -120,10 +120,11 @@ export class MuxLink {
     this.isSilent = false;
     this.#events.alive();
     this.#hasReceivedThisTurn = true;
-    this.#scheduleTurnEnd();
     for (const { stream, frame } of decoded.value) {
       if (!this.#isClosed) this.#dispatch(stream, frame);
     }
+    // Last, so that a request is written to its task before the pong for its ping is sent.
+    this.#scheduleTurnEnd();
   }
 
   /**
