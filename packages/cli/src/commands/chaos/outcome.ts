@@ -52,6 +52,8 @@ export interface DiscardedFiles {
 export interface Trial {
   readonly fault: PlannedFault;
   readonly overlaps: readonly Overlap[];
+  /** Faults for other services that were left out, because they would have repeated this one. */
+  readonly standsFor?: readonly Fault[];
   /** The app's tasks before the fault. */
   readonly tasks: readonly ChaosTask[];
   readonly traffic: Traffic;

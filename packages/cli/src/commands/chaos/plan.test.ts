@@ -8,6 +8,7 @@ import {
   formatFault,
   listFaults,
   planFault,
+  repeatsFault,
 } from "./plan.ts";
 import { findTaskRisk, findVolumeName } from "./view.ts";
 
@@ -38,6 +39,23 @@ const NODE_FAULTS = ["kill-node", "freeze-node", "cut-node"] as const;
 const SERVICE_FAULTS = ["kill-task", ...NODE_FAULTS, "restart"] as const;
 
 describe("the plan of skein chaos", () => {
+  it("leaves out a node's fault only if another service's has hit that node and its tasks", () => {
+    const tasks = [task("a.1", "w1"), task("b.1", "w1")];
+    const first = { kind: "kill-node", service: "a", target: "w1", tasks } as const;
+    const second = { ...first, service: "b" };
+    expect(repeatsFault(second, first)).to.equal(true);
+    expect(repeatsFault({ ...second, tasks: tasks.slice(1) }, first)).to.equal(true);
+    const others = [
+      repeatsFault(first, first),
+      repeatsFault(second, first, [second]),
+      repeatsFault({ ...second, target: "w2" }, first),
+      repeatsFault({ ...second, kind: "cut-node" }, first),
+      repeatsFault({ ...second, tasks: [...tasks, WEB] }, first),
+      repeatsFault({ ...second, kind: "restart" }, { ...first, kind: "restart" }),
+    ];
+    expect(others).to.not.include(true);
+  });
+
   it("has each fault for each service, and one for the leader", () => {
     expect(
       listFaults(["a", "b"], [task("b.1", "w1"), task("b.2", "w2")])

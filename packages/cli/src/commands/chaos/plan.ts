@@ -147,6 +147,22 @@ export function planFault(
   return fail(hazards[0] ?? { cause, remedy: "Start it, unless it is meant to end." });
 }
 
+/**
+ * True if `fault` would only repeat `earlier`: a node's fault depends on the node and its tasks,
+ * not on the service that it was planned for. `standsFor` are the faults that `earlier` has already
+ * replaced. It counts once for each service, because a service's second freeze is meant to follow.
+ */
+export function repeatsFault(
+  fault: PlannedFault,
+  earlier: PlannedFault,
+  standsFor: readonly Fault[] = [],
+): boolean {
+  if (!isNodeFault(fault) || fault.kind !== earlier.kind) return false;
+  if (fault.target !== earlier.target) return false;
+  if ([earlier, ...standsFor].some(({ service }) => service === fault.service)) return false;
+  return fault.tasks.every(({ name }) => earlier.tasks.some((task) => task.name === name));
+}
+
 export function getHitNode(fault: PlannedFault): string | undefined {
   return isNodeFault(fault) || fault.kind === "kill-leader" ? fault.target : undefined;
 }

@@ -116,6 +116,14 @@ describe("the report of skein chaos", () => {
     ]);
   });
 
+  it("counts a service as tested by the fault that its own would have repeated", () => {
+    const standsFor = [{ kind: "kill-node", service: "web" }] as const;
+    const summary = formatSummary(observe([{ ...inject("kill-node", "db"), standsFor }]));
+    expect(summary.join("\n")).to.not.include("no fault for it");
+    expect(summary).to.include("Node faults left out as repeats of earlier ones: 1.");
+    expect(summary.at(-1)).to.equal("1 passed, 0 failed, 0 skipped");
+  });
+
   it("says why the requests prove little about a page", () => {
     const steps = [inject("restart", "web")];
     const location = new URL("https://login.example/a?token=1");

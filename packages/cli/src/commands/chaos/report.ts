@@ -99,9 +99,13 @@ export function summarizeRun(run: ObservedRun): Summary {
 function splitFaults(steps: readonly Step[]): { injected: Fault[]; skipped: SkippedFault[] } {
   const all = steps.flatMap((step) => [step, ...(isTrial(step) ? step.overlaps : [])]);
   return {
-    injected: steps.filter(isTrial).flatMap(listInjected),
+    injected: [...steps.filter(isTrial).flatMap(listInjected), ...listRepeats(steps)],
     skipped: all.flatMap((each) => ("skip" in each ? each : [])),
   };
+}
+
+function listRepeats(steps: readonly Step[]): readonly Fault[] {
+  return steps.filter(isTrial).flatMap(({ standsFor }) => standsFor ?? []);
 }
 
 function listMissedFaults(found: ApiService, { steps, seed }: ObservedRun): readonly Untested[] {
@@ -206,11 +210,13 @@ export function formatSummary(run: ObservedRun): readonly string[] {
   const outage = outageMs
     ? `The longest outage lasted ${formatDuration(outageMs)}.`
     : "There was no outage.";
+  const repeats = listRepeats(run.steps).length;
 
   return [
     "",
     ...(gaps.length > 0 ? ["Not tested:", ...gaps] : []),
     ...listAdvice(run),
+    ...(repeats > 0 ? [`Node faults left out as repeats of earlier ones: ${repeats}.`] : []),
     ...(requests > 0 ? [`${failed} of ${requests} ${nameSamples(run)} failed. ${outage}`] : []),
     ...(requests > 0 ? [describeWrites(writes)] : []),
     `${describePasses(run)}, ${counts.failed} failed, ${counts.skipped} skipped`,

@@ -14,6 +14,7 @@ import {
   type Hazard,
   type PlannedFault,
   planFault,
+  repeatsFault,
 } from "./plan.ts";
 import { isTrial, type Step } from "./report.ts";
 import { listFaultsAfter, type Round } from "./schedule.ts";
@@ -94,7 +95,7 @@ export async function runRounds(
 async function* runRound(
   run: ChaosRun,
   round: Round,
-  earlier: readonly Step[],
+  earlier: Step[],
   onStart: () => void,
 ): AsyncGenerator<Step> {
   for (const [at, { fault }] of round.faults.entries()) {
@@ -105,12 +106,25 @@ async function* runRound(
       continue;
     }
 
+    // A random round is more than its first fault.
+    if (round.endMs === undefined && maybeMergeRepeat(earlier, planned.value.fault)) return;
+
     onStart();
     const { undoVersion } = planned.value;
     if (undoVersion !== undefined) run.warn(describeUndo(run, fault, undoVersion));
     yield await runTrial(run, { ...listFaultsAfter(round, at), ...planned.value }, run.slowMs);
     return;
   }
+}
+
+/** Adds `fault` to the trial that it would repeat, if there is one. */
+function maybeMergeRepeat(steps: Step[], fault: PlannedFault): boolean {
+  const trial = steps
+    .filter(isTrial)
+    .findLast((earlier) => repeatsFault(fault, earlier.fault, earlier.standsFor));
+  if (trial === undefined) return false;
+  steps[steps.indexOf(trial)] = { ...trial, standsFor: [...(trial.standsFor ?? []), fault] };
+  return true;
 }
 
 async function prepareFault(
