@@ -636,7 +636,7 @@ describe("a local cluster", function () {
     expect(Buffer.from(textAt(config, "Spec", "Data"), "base64").toString()).to.equal("hello");
     await refused(["config", "create", "motd", file], /motd already exists/);
     writeFileSync(file, Buffer.alloc(1_100_000));
-    await refused(["config", "create", "big", file], /1100000 bytes, at most 1024000/);
+    await refused(["config", "create", "big", file], /is larger than 1024000 bytes/);
     await done(["config", "rm", "motd"]);
   });
 

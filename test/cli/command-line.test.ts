@@ -94,6 +94,10 @@ describe("a command line", function () {
     },
     { args: ["status", "--host", "/nowhere/skein.sock"], reason: /socket not found/ },
     { args: ["config", "create", "a", "/nowhere/file"], reason: /cannot be read \(ENOENT\)/ },
+    { args: ["config", "create", "a", "/dev/zero"], reason: /larger than 1024000 bytes\nStore/ },
+    { args: ["replay", "/dev/zero"], reason: /not an incident file/ },
+    { args: ["replay", "/nowhere/file"], reason: /no such file/ },
+    { args: ["build", "--print", "-f", "/dev/zero", "."], reason: /zero is larger than/ },
     { args: ["service", "scale", "web"], reason: /web=5/ },
   ];
   for (const { args, reason } of refused) {

@@ -2,7 +2,6 @@
 
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { decodeText } from "@skein/common/decode-text";
 import { type Dockerignore, parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import { BUILD_CONTEXT_BYTES_MAX } from "@skein/common/dockerfile/limits";
 import { UPLOADED_DOCKERFILE_NAME, UPLOADED_STAMPS_NAME } from "@skein/common/dockerfile/request";
@@ -12,6 +11,7 @@ import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";
+import { readTextFile } from "../read-text.ts";
 import { generateNodeDockerfile, NODE_APP_IGNORE_PATTERNS } from "./node-app.ts";
 
 export interface BuildContextSource {
@@ -121,8 +121,8 @@ export function peekDockerfile({ directory, file, inline }: BuildContextSource):
 
 function readOptionalText(path: string | undefined): string | undefined {
   if (path === undefined) return undefined;
-  const text = decodeText(fs.readFileSync(path));
-  if (!text.ok) throw new Error(`${path} ${text.error}`);
+  const text = readTextFile(path);
+  if (!text.ok) throw new Error(text.error);
   return text.value;
 }
 

@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { fail, type Result } from "@skein/common/result";
 import type { YamlTree } from "@skein/compose/tree";
 import { COMPOSE_FILE_BYTES_MAX } from "../limits.ts";
-import { readTextFile } from "../stack/read-text.ts";
+import { readTextFile } from "../read-text.ts";
 import { parseYamlTree } from "../stack/read-yaml.ts";
 import { parseLooseJson } from "./loose-json.ts";
 

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import * as v from "valibot";
-import { readTextFile } from "../stack/read-text.ts";
+import { readTextFile } from "../read-text.ts";
 
 const text = v.nullish(v.string());
 const entrySchema = v.looseObject({

@@ -13,7 +13,7 @@ import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/compose/tree";
 import { isList, isMap, mapAt, scalarText } from "@skein/compose/tree";
 import { CONFIG_BYTES_MAX } from "../limits.ts";
 import { type StackInput, toInputs } from "./inputs.ts";
-import { readBoundedFile, readTextFile } from "./read-text.ts";
+import { readBoundedFile, readTextFile } from "../read-text.ts";
 
 export interface StackFileContent {
   readonly kind: "configs" | "secrets";

@@ -1,7 +1,7 @@
 /** `skein alert …` manages the webhooks that receive the cluster's problems. */
 import { ALERT_FORMATS, isWebhookName, parseWebhookRequest } from "@skein/common/model/alert";
 import { Argument } from "commander";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseDurationFlag } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";

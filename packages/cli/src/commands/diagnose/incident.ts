@@ -1,7 +1,8 @@
 /** `skein incident save` puts what the nodes recorded into one file, for `skein replay`. */
-import { readFile, writeFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
-import { gunzip, gzip } from "node:zlib";
+import { createGunzip, gzip } from "node:zlib";
 import { decodeIncident, type Incident } from "@skein/common/recording/incident";
 import { INCIDENT_BYTES_MAX } from "@skein/common/recording/limits";
 import { encode } from "@skein/common/wire/codec";
@@ -61,21 +62,35 @@ export function packIncident(incident: Incident): Promise<Uint8Array> {
 
 export async function readIncident(file: string): Promise<Incident> {
   const what = `replay ${file}`;
-  const packed = await readFile(file).catch((error: Error) => {
-    throw new CommandError(`Cannot ${what}: ${error.message}`);
+  const content = await unpackIncident(file).catch((error: NodeJS.ErrnoException) => {
+    throw new CommandError(`Cannot ${what}: ${whyUnreadable(error)}`);
   });
-  const content = await promisify(gunzip)(packed, { maxOutputLength: INCIDENT_BYTES_MAX }).catch(
-    (error: NodeJS.ErrnoException) => {
-      throw new CommandError(`Cannot ${what}: ${whyUnreadable(packed, error)}`);
-    },
-  );
   return orFail(decodeIncident(content), what);
 }
 
-function whyUnreadable(packed: Uint8Array, { code }: NodeJS.ErrnoException): string {
-  if (code === "ERR_BUFFER_TOO_LARGE")
-    return "the file is too large\nSave it with a shorter --last.";
-  const isGzip = packed[0] === 0x1f && packed[1] === 0x8b;
-  if (isGzip) return "the file is truncated or corrupt\nCopy it again in binary mode.";
-  return "not an incident file\nRun: skein incident save FILE";
+/** Stops reading at the limit, or as soon as the file turns out to be something else. */
+async function unpackIncident(file: string): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  const packed = createReadStream(file);
+  const gunzip = createGunzip();
+  try {
+    for await (const part of packed.on("error", (error) => gunzip.destroy(error)).pipe(gunzip)) {
+      bytes += part.length;
+      if (bytes > INCIDENT_BYTES_MAX)
+        throw new Error("the file is too large\nSave it with a shorter --last.");
+      parts.push(part);
+    }
+  } finally {
+    packed.destroy();
+  }
+  return Buffer.concat(parts);
+}
+
+function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
+  if (message === "incorrect header check")
+    return "not an incident file\nRun: skein incident save FILE";
+  if (code?.startsWith("Z_"))
+    return "the file is truncated or corrupt\nCopy it again in binary mode.";
+  return message;
 }

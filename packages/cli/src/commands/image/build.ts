@@ -8,7 +8,7 @@ import { generateNodeDockerfile } from "../../build/node-app.ts";
 import type { ImageBuildOptions } from "../../build/request.ts";
 import { formatSize } from "../../output/text.ts";
 import { toImageName } from "../../stack/builds.ts";
-import { readBoundedFile, readTextFile } from "../../stack/read-text.ts";
+import { readBoundedFile, readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import { callApi, connectApi } from "../shared/requests.ts";

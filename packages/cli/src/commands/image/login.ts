@@ -7,7 +7,7 @@ import { NO_REGISTRY_SETTINGS } from "@skein/common/model/image";
 import { checkRegistryLogin } from "@skein/common/system/image/registry";
 import { type RegistryLogin, toRegistryHost } from "@skein/common/system/image/registry-login";
 import { LoginStore } from "../../registry/login-store.ts";
-import { readBoundedFile } from "../../stack/read-text.ts";
+import { readBoundedFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { promptLine } from "../shared/confirm.ts";
 import { toCommandError } from "../shared/requests.ts";

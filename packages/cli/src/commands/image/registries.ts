@@ -1,6 +1,6 @@
 /** `skein image registries` shows and changes how the cluster reaches image registries. */
 import { X509Certificate } from "node:crypto";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callApi, callRoute, connectApi } from "../shared/requests.ts";
 import { type GlobalFlags, orFail, printJson, printTable } from "../shared/target.ts";

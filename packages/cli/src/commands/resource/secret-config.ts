@@ -3,11 +3,11 @@
  * flags. The two differ only in who may read the data, and the managers enforce that.
  */
 
-import { readFileSync } from "node:fs";
 import { parseAssignments } from "@skein/common/image/config";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
+import { readBoundedFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
@@ -96,18 +96,10 @@ async function update(noun: Noun, { name, file }: Source, flags: GlobalFlags): P
 }
 
 function readData(file: string, bytesMax: number, what: string): Buffer {
-  let data: Buffer;
-  try {
-    data = readFileSync(file === "-" ? 0 : file);
-  } catch (error) {
-    const code = String(Reflect.get(Object(error), "code"));
-    throw new CommandError(`Cannot ${what}: ${file} cannot be read (${code})`);
-  }
-  if (data.length <= bytesMax) return data;
-  const sizes = `${data.length} bytes, at most ${bytesMax} are allowed`;
-  throw new CommandError(
-    `Cannot ${what}: ${file} has ${sizes}\nStore it in a file on the nodes instead.`,
-  );
+  const data = readBoundedFile(file, bytesMax);
+  if (data.ok) return data.value;
+  const remedy = data.code === "EFBIG" ? "\nStore it in a file on the nodes instead." : "";
+  throw new CommandError(`Cannot ${what}: ${data.error}${remedy}`);
 }
 
 async function listAll(noun: Noun, flags: ListFlags): Promise<void> {

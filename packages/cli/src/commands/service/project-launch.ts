@@ -5,7 +5,7 @@ import type { ApiServiceSpec } from "@skein/common/api/objects";
 import { parseLiteralEnvFile } from "@skein/common/env-syntax";
 import { readBundleIgnoreFile } from "@skein/common/system/bundle/list-directory";
 import { shellQuote } from "../../output/text.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { splitKeyValue } from "../shared/flag-parsers.ts";
 import { type GlobalFlags, orFail } from "../shared/target.ts";
 import { applySpecFlags } from "./flags/spec-flags.ts";

@@ -4,7 +4,7 @@ import { dirname, join, relative } from "node:path";
 import { parseDockerignore } from "@skein/common/dockerfile/dockerignore";
 import * as v from "valibot";
 import { type NodeManifest, readNodeManifest } from "../../build/node-app.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { parseYamlTree } from "../../stack/read-yaml.ts";
 import { isProgramHere } from "./workdir.ts";
 

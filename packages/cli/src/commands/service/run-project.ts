@@ -8,7 +8,7 @@ import { findSnapshotDirectory, nameProjectSnapshot } from "../../local/project-
 import { shellQuote } from "../../output/text.ts";
 import { DEFAULT_COMPOSE_FILES } from "../../stack/load.ts";
 import { derivePathName } from "../../stack/project-paths/decide.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { connectApi } from "../shared/requests.ts";
 import {

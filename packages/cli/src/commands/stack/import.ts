@@ -8,7 +8,7 @@ import type { ImportResult } from "../../import/imported.ts";
 import { importPm2 } from "../../import/pm2.ts";
 import { importProcfile } from "../../import/procfile.ts";
 import { readPm2Ecosystem } from "../../import/read-ecosystem.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { CommandError, type GlobalFlags, printJson, printNotice } from "../shared/target.ts";
 

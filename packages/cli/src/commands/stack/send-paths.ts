@@ -35,7 +35,7 @@ import {
 import { createPathScanner } from "../../stack/project-paths/scan.ts";
 import { listProjectPaths, type ProjectPath } from "../../stack/project-paths/uses.ts";
 import { packVolumePaths } from "../../stack/project-paths/volume-archive.ts";
-import { readBoundedFile } from "../../stack/read-text.ts";
+import { readBoundedFile } from "../../read-text.ts";
 import { pushBundle } from "../image/push-bundle.ts";
 import { toUnlistedCopy } from "../resource/volume-choice.ts";
 import { claimUploadedCopy, fetchVolumeList } from "../resource/volume-table.ts";

@@ -2,7 +2,7 @@
 
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { InvalidArgumentError } from "commander";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 
 export interface AcmeFlags {

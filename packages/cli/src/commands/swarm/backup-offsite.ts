@@ -20,7 +20,7 @@ import { formatAge } from "../../output/age.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
 import { fetchMachineReport } from "../../server/machines.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
 import { callRoute, connectApi } from "../shared/requests.ts";
 import {

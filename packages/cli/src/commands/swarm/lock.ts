@@ -1,9 +1,8 @@
 /** `skein swarm unlock-key`, `store-key` and `unlock`: the keys that encrypt managers' data. */
 
 import { fstatSync } from "node:fs";
-import { createInterface } from "node:readline/promises";
 import type { ApiClient } from "../../api/client.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callApi, callRoute, connectAnyNode, connectApi } from "../shared/requests.ts";
 import {
@@ -14,6 +13,9 @@ import {
   printJson,
   printText,
 } from "../shared/target.ts";
+
+/** The longest line that is read as an unlock key, which has about 50 characters. */
+const KEY_LINE_LENGTH_MAX = 4096;
 
 type KeyFlags = GlobalFlags & { readonly rotate?: boolean; readonly quiet?: boolean };
 
@@ -88,9 +90,16 @@ async function unlock(flags: GlobalFlags): Promise<void> {
 async function readKeyLine(what: string): Promise<string> {
   if (fstatSync(0).isFile()) return orFail(readTextFile("-"), what).split("\n", 1)[0] ?? "";
 
-  const lines = createInterface({ input: process.stdin, terminal: false });
   if (process.stdin.isTTY) process.stderr.write("Unlock key: ");
-  const { value } = await lines[Symbol.asyncIterator]().next();
-  lines.close();
-  return String(value ?? "");
+  let typed = "";
+  for await (const chunk of process.stdin.setEncoding("utf8")) {
+    typed += chunk;
+    if (/[\r\n]/.test(typed)) break;
+    if (typed.length <= KEY_LINE_LENGTH_MAX) continue;
+    const cause = `the line is longer than ${KEY_LINE_LENGTH_MAX} characters`;
+    throw new CommandError(
+      `Cannot ${what}: ${cause}\nGive the key that skein swarm unlock-key printed.`,
+    );
+  }
+  return typed.split(/[\r\n]/, 1)[0] ?? "";
 }

@@ -4,7 +4,7 @@
  */
 import type { ReadStream } from "node:tty";
 import { fail, ok, type Result } from "@skein/common/result";
-import { decodeTextFile, readBoundedFile } from "../../stack/read-text.ts";
+import { decodeTextFile, readBoundedFile } from "../../read-text.ts";
 import { orFail } from "../shared/target.ts";
 
 /** The largest passphrase file. A passphrase is one line of text. */

@@ -29,7 +29,7 @@ import type { BackupHeader, BackupSource, SetRestore } from "@skein/common/wire/
 import type { ApiClient } from "../../api/client.ts";
 import { createProgressLine, type ProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
-import { readTextFile } from "../../stack/read-text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { callRoute } from "../shared/requests.ts";
 import { CommandError, orFail } from "../shared/target.ts";
 import { readPassphraseCandidates } from "./passphrase.ts";

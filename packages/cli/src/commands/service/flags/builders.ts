@@ -8,7 +8,7 @@ import {
 import { parseRawEnvFile } from "@skein/compose/env-file";
 import { InvalidArgumentError, Option } from "commander";
 import { listAt, textAt } from "../../../api/json-path.ts";
-import { readTextFile } from "../../../stack/read-text.ts";
+import { readTextFile } from "../../../read-text.ts";
 import {
   collectValues,
   type PublishedPortSpec,
