@@ -3,8 +3,11 @@ import { createReadStream, promises as fs, type PathLike } from "node:fs";
 
 const BLOCK_BYTES = 512 * 1024;
 
-export function readBlocks(path: PathLike, range: { start?: number; end?: number } = {}) {
-  return createReadStream(path, { highWaterMark: BLOCK_BYTES, ...range });
+export function readBlocks(
+  path: PathLike,
+  options: { fd?: number; start?: number; end?: number } = {},
+) {
+  return createReadStream(path, { highWaterMark: BLOCK_BYTES, ...options });
 }
 
 /** Each block overwrites the one before. New buffers would keep the garbage collector busy. */

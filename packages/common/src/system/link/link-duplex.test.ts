@@ -105,6 +105,15 @@ describe("createLinkDuplex", () => {
     );
   });
 
+  it("sends corked writes in one frame", async () => {
+    const { a, b, links } = connected();
+    a.stream.cork();
+    for (const part of ["3", "\r\n", "abc", "\r\n"]) a.stream.write(part);
+    a.stream.end();
+    expect((await readAll(b.stream)).toString()).to.equal("3\r\nabc\r\n");
+    expect(links[0].sent.map((frame) => frame[0])).to.deep.equal([0, 1]);
+  });
+
   it("half-closes: one side ends, the other goes on", async () => {
     const { a, b } = connected();
     a.stream.end("question");

@@ -121,6 +121,14 @@ class LinkStream extends Duplex {
     this.#send();
   }
 
+  /** Small writes share a frame. HTTP makes four for each chunk of a body. */
+  override _writev(
+    writes: readonly { readonly chunk: Buffer }[],
+    done: PendingWrite["done"],
+  ): void {
+    this._write(Buffer.concat(writes.map(({ chunk }) => chunk)), "buffer", done);
+  }
+
   override _final(done: (error?: Error | null) => void): void {
     this.#sentEnd = true;
     this.#link?.send(Uint8Array.of(END));

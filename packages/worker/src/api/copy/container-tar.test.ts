@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -61,6 +62,54 @@ describe("copying a container's files", () => {
     expect(await put({ name: "l", type: "symlink", linkname: "l" }, { name: "l/a" })).to.contain(
       "too many links",
     );
+  });
+
+  it("follows a link anew after an entry has replaced it", async () => {
+    await put(
+      { name: "l", type: "symlink", linkname: "/" },
+      { name: "l/l", type: "symlink", linkname: "/srv/data" },
+      { name: "l/a" },
+    );
+    expect(fs.readdirSync(join(base, "volume"))).to.deep.equal(["a"]);
+  });
+
+  it("opens a directory once for all its files, and leaves none open", async () => {
+    const countOpen = () => fs.readdirSync("/proc/self/fd").length;
+    const before = countOpen();
+    const names = Array.from({ length: 200 }, (_, at) => `d${at}/deep/file`);
+    await put(...names.map((name) => ({ name })), {
+      name: "d0/link",
+      type: "link",
+      linkname: "d199/deep/file",
+    });
+    expect(fs.statSync(join(base, "root/d0/link")).nlink).to.equal(2);
+
+    await files.keepOpen(async () => {
+      for (const name of names) expect(files.stat(`/${name}`)?.size).to.equal(4);
+      expect(countOpen()).to.be.below(before + 70);
+    });
+    await files.keepOpen(async () => {
+      files.stat("/d0/deep/file");
+      // A link that is swapped in is not followed: the open directory still leads to the file.
+      fs.renameSync(join(base, "root/d0"), join(base, "root/moved"));
+      fs.symlinkSync(join(base, "outside"), join(base, "root/d0"));
+      expect(files.stat("/d0/deep/file")?.size).to.equal(4);
+    });
+    expect(files.stat("/d0/deep/file")).to.equal(undefined);
+    expect(countOpen()).to.be.at.most(before);
+  });
+
+  it("copies files of any size whole", async () => {
+    const contents = [0, 1, 65_536, 65_537, 1_300_000].map((bytes) => randomBytes(bytes));
+    fs.mkdirSync(join(base, "root/a"));
+    for (const [at, data] of contents.entries()) fs.writeFileSync(join(base, `root/a/${at}`), data);
+    const archive = new PassThrough();
+    await Promise.all([
+      packContainerFiles(files, "/a", "copy", archive),
+      extractContainerFiles(files, "/", archive),
+    ]);
+    for (const [at, data] of contents.entries())
+      expect(fs.readFileSync(join(base, `root/copy/${at}`)).equals(data), `${at}`).to.equal(true);
   });
 
   it("reads back what it wrote", async () => {

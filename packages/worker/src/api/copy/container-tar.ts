@@ -5,6 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { promisify } from "node:util";
+import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { type Pack, tar } from "@skein/common/system/fs/tar";
 import {
   type ContainerFiles,
@@ -17,6 +18,8 @@ const append = promisify(fs.appendFile);
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
 /** Drops setuid and setgid, because the file may end up in a directory of the node. */
 const MODE_BITS = 0o1777;
+/** A file up to this size is read or written at once. A trip to the thread pool would cost more. */
+const SMALL_FILE_BYTES_MAX = 64 * 1024;
 
 /** `name` is what `path` is called in the archive. */
 export async function packContainerFiles(
@@ -26,11 +29,13 @@ export async function packContainerFiles(
   out: Writable,
 ): Promise<void> {
   const pack = tar.pack();
-  addTree(files, path, name, pack).then(
-    () => pack.finalize(),
-    (error: Error) => pack.destroy(error),
-  );
-  await pipeline(pack, out);
+  files
+    .keepOpen(() => addTree(files, path, name, pack))
+    .then(
+      () => pack.finalize(),
+      (error: Error) => pack.destroy(error),
+    );
+  await pipeline(pack, toBlocks, out);
 }
 
 async function addTree(
@@ -45,44 +50,78 @@ async function addTree(
   const header = { name, uid, gid, mtime, mode: stats.mode & 0o7777 };
   if (stats.isSymbolicLink()) {
     const linkname = files.at(path, (real) => fs.readlinkSync(real));
-    await addEmpty(pack, { ...header, type: "symlink", linkname });
+    await addWhole(pack, { ...header, type: "symlink", linkname });
   } else if (stats.isDirectory()) {
-    await addEmpty(pack, { ...header, name: `${name}/`, type: "directory" });
+    await addWhole(pack, { ...header, name: `${name}/`, type: "directory" });
     const children = inDirectory(files, path, (fd) => fs.opendirSync(`/proc/self/fd/${fd}`));
     for await (const { name: child } of children) {
       await addTree(files, posix.join(path, child), `${name}/${child}`, pack);
     }
-  } else if (stats.isFile() && size === 0) {
-    await addEmpty(pack, header);
+  } else if (stats.isFile() && size <= SMALL_FILE_BYTES_MAX) {
+    await addWhole(pack, header, size === 0 ? "" : readSmallFile(files, path, size));
   } else if (stats.isFile()) {
+    const fd = openFile(files, path);
     const entry = pack.entry({ ...header, size }).on("error", () => undefined);
-    const fd = files.at(path, (real) => fs.openSync(real, O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
-    const content = fs.createReadStream("", { fd, start: 0, end: size - 1 });
-    if (!fs.fstatSync(fd).isFile()) content.destroy(new Error(`${path} changed during the copy`));
-    await pipeline(content, entry);
+    await pipeline(readBlocks("", { fd, start: 0, end: size - 1 }), entry);
   }
 }
 
-function addEmpty(pack: Pack, header: Header): Promise<void> {
+function openFile(files: ContainerFiles, path: string): number {
+  const fd = files.at(path, (real) => fs.openSync(real, O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
+  if (fs.fstatSync(fd).isFile()) return fd;
+  fs.closeSync(fd);
+  throw new Error(`${path} changed during the copy`);
+}
+
+function readSmallFile(files: ContainerFiles, path: string, bytesMax: number): Buffer {
+  const fd = openFile(files, path);
+  try {
+    const content = Buffer.allocUnsafe(bytesMax);
+    return content.subarray(0, fs.readSync(fd, content));
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/** Resolves in a later turn of the event loop, so that a long copy delays no heartbeat. */
+function addWhole(pack: Pack, header: Header, content: Buffer | string = ""): Promise<void> {
   return new Promise((resolve, reject) => {
-    pack.entry(header, "", () => setImmediate(resolve)).on("error", reject);
+    pack.entry(header, content, () => setImmediate(resolve)).on("error", reject);
   });
 }
 
 /** Throws at the first entry that cannot be written. Earlier entries stay. */
-export async function extractContainerFiles(
+export function extractContainerFiles(
+  files: ContainerFiles,
+  directory: string,
+  archive: Readable,
+): Promise<void> {
+  return files.keepOpen(() => extractEntries(files, directory, archive));
+}
+
+async function extractEntries(
   files: ContainerFiles,
   directory: string,
   archive: Readable,
 ): Promise<void> {
   const extract = tar.extract();
   archive.on("error", (error) => extract.destroy(error)).pipe(extract);
+  // The directory of the previous entry, by its name and without links.
+  let parent: { readonly named: string; readonly resolved: string } | undefined;
   for await (const entry of extract) {
-    // Entries without content never wait, and would delay heartbeats.
+    // Small entries never wait, and would delay heartbeats.
     await yieldToLoop();
     const { header } = entry;
-    const path = resolveEntryPath(files, directory, header.name);
-    makeDirectories(files, posix.dirname(path));
+    const wanted = joinEntryPath(directory, header.name);
+    const named = posix.dirname(wanted);
+    if (parent?.named !== named) {
+      parent = { named, resolved: files.resolve(named) };
+      makeDirectories(files, parent.resolved);
+    }
+
+    const path = posix.join(parent.resolved, posix.basename(wanted));
+    // The entry may replace a link on the way to its own directory.
+    if (parent.resolved !== named) parent = undefined;
     if (header.type === "file") {
       await writeFile(files, path, header, entry);
       continue;
@@ -93,10 +132,10 @@ export async function extractContainerFiles(
   }
 }
 
-function resolveEntryPath(files: ContainerFiles, directory: string, name: string): string {
+function joinEntryPath(directory: string, name: string): string {
   if (name.length > 4096 || name.split("/").includes(".."))
     throw new Error(`the archive has an invalid path: ${name.slice(0, 200)}`);
-  return files.resolveParent(posix.join(directory, name));
+  return posix.join(directory, name);
 }
 
 function writeAt<T>(files: ContainerFiles, path: string, write: (real: string) => T): T {
@@ -128,7 +167,7 @@ function makeLink(files: ContainerFiles, path: string, header: Header, directory
   writeAt(files, path, (real) => {
     if (type === "symlink") fs.symlinkSync(target, real);
     else
-      writeAt(files, resolveEntryPath(files, directory, target), (first) =>
+      writeAt(files, files.resolveParent(joinEntryPath(directory, target)), (first) =>
         fs.linkSync(first, real),
       );
   });
@@ -143,7 +182,9 @@ async function writeFile(
   removeExisting(files, path);
   const fd = writeAt(files, path, (real) => fs.openSync(real, "wx", 0o600));
   try {
-    for await (const chunk of content) await append(fd, chunk);
+    const isSmall = (header.size ?? 0) <= SMALL_FILE_BYTES_MAX;
+    if (isSmall) for await (const chunk of content) fs.writeFileSync(fd, chunk);
+    else for await (const block of toBlocks(content, { reuse: true })) await append(fd, block);
     setAttributes(fd, header);
   } finally {
     fs.closeSync(fd);

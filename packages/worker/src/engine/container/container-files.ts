@@ -10,6 +10,8 @@ import { posix } from "node:path";
 
 /** Symbolic links that `docker cp` follows in one path. The kernel has the same limit. */
 const COPY_SYMLINKS_MAX = 40;
+/** Directories that one copy keeps open between two files. Each takes a descriptor. */
+const KEPT_DIRECTORIES_MAX = 64;
 
 export interface FileMount {
   readonly target: string;
@@ -27,6 +29,11 @@ export class ContainerFiles {
   readonly #root: FileMount;
   /** The container's mounts, the deepest target first. */
   readonly #mounts: FileMount[] = [];
+  /** The open directories, by their path on the node. */
+  readonly #directories = new Map<string, number>();
+  /** The calls of `at` in progress, and those of `keepOpen`. */
+  #calls = 0;
+  #keepers = 0;
 
   constructor(root: Omit<FileMount, "target">, mounts: readonly FileMount[]) {
     this.#root = { ...root, target: "/" };
@@ -63,7 +70,7 @@ export class ContainerFiles {
   /** The following methods take resolved paths. */
   stat(path: string): Stats | undefined {
     try {
-      return this.at(path, (real) => lstatSync(real));
+      return this.at(path, (real) => lstatSync(real, { throwIfNoEntry: false }));
     } catch (error) {
       if (["ENOENT", "ENOTDIR"].includes(Reflect.get(Object(error), "code"))) return undefined;
       throw error;
@@ -77,17 +84,41 @@ export class ContainerFiles {
   /** Gives `use` a node path, valid only during the call. `use` must not follow a link (L1). */
   at<T>(path: string, use: (real: string) => T): T {
     const { target, source, subpath = "" } = this.findMount(path);
-    const open: number[] = [];
+    this.#calls += 1;
     try {
       let real = source;
       for (const name of `${subpath}/${path.slice(target.length)}`.split("/")) {
-        if (name === "") continue;
-        open.push(openSync(real, OPEN_DIRECTORY_FLAGS));
-        real = `/proc/self/fd/${open.at(-1)}/${name}`;
+        if (name !== "") real = `/proc/self/fd/${this.#openDirectory(real)}/${name}`;
       }
       return use(real);
     } finally {
-      for (const fd of open) closeSync(fd);
+      this.#calls -= 1;
+      this.#closeUnneeded();
     }
+  }
+
+  /** Keeps directories open during `work`, so that a file costs the same at any depth. */
+  async keepOpen<T>(work: () => Promise<T>): Promise<T> {
+    this.#keepers += 1;
+    try {
+      return await work();
+    } finally {
+      this.#keepers -= 1;
+      this.#closeUnneeded();
+    }
+  }
+
+  #openDirectory(real: string): number {
+    const fd = this.#directories.get(real) ?? openSync(real, OPEN_DIRECTORY_FLAGS);
+    this.#directories.set(real, fd);
+    return fd;
+  }
+
+  /** Closes all or none, because the path of each has the descriptor of its parent. */
+  #closeUnneeded(): void {
+    if (this.#calls > 0) return;
+    if (this.#keepers > 0 && this.#directories.size <= KEPT_DIRECTORIES_MAX) return;
+    for (const fd of this.#directories.values()) closeSync(fd);
+    this.#directories.clear();
   }
 }
