@@ -95,9 +95,12 @@ async function selectUnused(
   throw new ApiException(503, "unavailable", message);
 }
 
-/** Lets the leader learn of a change before the client's next command. */
-export function reportChange({ volumeReporter: reporter }: ContainerDeps): Promise<void> {
-  return new Promise((resolve) => (reporter === undefined ? resolve() : reporter.report(resolve)));
+/** Lets the leader learn of a change before the client's next command. By default, of any volume. */
+export function reportChange(
+  { volumeReporter: reporter }: ContainerDeps,
+  names?: readonly string[],
+): Promise<void> {
+  return new Promise((done) => (reporter === undefined ? done() : reporter.report(done, names)));
 }
 
 const NO_CLUSTER_VOLUMES = "cluster volumes need storage plugins, which are not supported";
@@ -117,7 +120,7 @@ export async function createVolume(deps: ContainerDeps, request: RouteRequest): 
   const chosen = name || randomBytes(32).toString("hex");
   const created = await deps.volumes.create(chosen, labels, undefined, options);
   if (!created.ok) return errorReply(400, "bad-request", created.error);
-  await reportChange(deps);
+  await reportChange(deps, [chosen]);
   return json(toEngine(created.value), 201);
 }
 
@@ -145,7 +148,7 @@ export async function removeVolume(deps: ContainerDeps, request: RouteRequest): 
   if (refusal !== undefined)
     return errorReply(409, "volume-in-use", `remove ${subject}: ${refusal}`);
   await deps.volumes.remove(subject);
-  await reportChange(deps);
+  await reportChange(deps, [subject]);
   return empty(204);
 }
 

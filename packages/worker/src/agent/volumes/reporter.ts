@@ -3,11 +3,14 @@
  *
  * Invariant R1: the disk remembers a removal until the leader has stored it. Without that record,
  * the leader takes the volume for missing, and its tasks wait.
+ *
+ * A change reports only its own volume, so that it costs the same beside a thousand others.
  */
 
 import type { SessionId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
+import { type Instant, later } from "@skein/common/time";
 import type { VolumeCall, VolumeResponse } from "@skein/common/wire/volume-messages";
 import type { VolumeDisk } from "../../engine/volumes/disk.ts";
 
@@ -25,6 +28,12 @@ export interface VolumeSession {
 
 type Responded = (response?: VolumeResponse) => void;
 
+interface DueReport {
+  /** Undefined if the report must list all volumes. */
+  names: Set<string> | undefined;
+  readonly callbacks: (() => void)[];
+}
+
 export class VolumeReporter {
   readonly #disk: VolumeDisk;
   readonly #clock: Clock;
@@ -35,13 +44,14 @@ export class VolumeReporter {
   #stored: string | undefined;
   #timer: Timer | undefined;
   #isBusy = false;
-  /** Set if a report is due: the callbacks that wait for it. */
-  #due: (() => void)[] | undefined;
+  #due: DueReport | undefined;
+  /** When all volumes are listed next. Undefined unless the last report was stored. */
+  #pollAt: Instant | undefined;
 
   constructor(disk: VolumeDisk, clock: Clock) {
     this.#disk = disk;
     this.#clock = clock;
-    disk.onChange(() => this.report());
+    disk.onChange((name) => this.report(undefined, name === undefined ? undefined : [name]));
   }
 
   sessionBegan(session: VolumeSession): void {
@@ -59,10 +69,15 @@ export class VolumeReporter {
     this.#calls.get(response.sequence)?.(response);
   }
 
-  /** Reports now, even if nothing has changed. `done` is called after the attempt. */
-  report(done?: () => void): void {
-    this.#due ??= [];
-    if (done !== undefined) this.#due.push(done);
+  /**
+   * Reports now, even if nothing has changed. `done` is called after the attempt. With `names`, the
+   * report need only have those volumes and the removed ones.
+   */
+  report(done?: () => void, names?: readonly string[]): void {
+    this.#due ??= { names: new Set(), callbacks: [] };
+    if (names === undefined) this.#due.names = undefined;
+    for (const name of names ?? []) this.#due.names?.add(name);
+    if (done !== undefined) this.#due.callbacks.push(done);
     this.#run();
   }
 
@@ -87,18 +102,25 @@ export class VolumeReporter {
     this.#due = undefined;
     this.#isBusy = true;
     this.#timer?.cancel();
-    this.#attempt((isStored) => {
+    const pollAt = this.#pollAt;
+    const isPollDue = pollAt === undefined || pollAt <= this.#clock.now();
+    const names = isPollDue ? undefined : due?.names;
+    this.#attempt(names, (isStored) => {
       this.#isBusy = false;
+      if (!isStored) this.#pollAt = undefined;
+      else if (names === undefined) this.#pollAt = later(this.#clock.now(), VOLUME_POLL_MS);
       if (this.#due !== undefined) this.#run();
-      else if (this.#session !== undefined) {
-        const pauseMs = isStored ? VOLUME_POLL_MS : VOLUME_RETRY_MS;
-        this.#timer = this.#clock.after(pauseMs, () => this.#run());
-      }
-      for (const done of due ?? []) done();
+      else if (this.#session !== undefined) this.#schedulePoll();
+      for (const done of due?.callbacks ?? []) done();
     });
   }
 
-  #attempt(done: (isStored: boolean) => void): void {
+  #schedulePoll(): void {
+    const pauseMs = this.#pollAt === undefined ? VOLUME_RETRY_MS : this.#pollAt - this.#clock.now();
+    this.#timer = this.#clock.after(Math.max(0, pauseMs), () => this.#run());
+  }
+
+  #attempt(names: ReadonlySet<string> | undefined, done: (isStored: boolean) => void): void {
     if (this.#session === undefined) return done(false);
     this.#disk.scan((report) => {
       const text = JSON.stringify(report);
@@ -113,7 +135,7 @@ export class VolumeReporter {
           done(true);
         },
       );
-    });
+    }, names);
   }
 
   #call(build: (sequence: number, session: SessionId) => VolumeCall, done: Responded): void {

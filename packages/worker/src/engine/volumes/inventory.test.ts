@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { NODE_VOLUMES_MAX } from "@skein/common/model/limits";
 import type { VolumeReport } from "@skein/common/model/volume";
 import { expect } from "chai";
 import { ANONYMOUS_VOLUME_LABEL } from "./inventory.ts";
@@ -40,6 +41,22 @@ describe("a node's inventory of volumes", () => {
     expect(store.inventory.inspect("data")?.identity)
       .to.be.a("string")
       .and.not.equal(before?.identity);
+  });
+
+  it("names what has changed, and can report only that and the removals", async () => {
+    for (const name of ["gone", "other"]) await store.create(name, {});
+    const changed: string[] = [];
+    store.inventory.onChange((name) => changed.push(name));
+    await store.remove("gone");
+    await store.create("new", {});
+    expect(changed).to.deep.equal(["gone", "new"]);
+
+    const scanNew = () => new Promise((done) => store.inventory.scan(done, new Set(["new"])));
+    const found = [store.inventory.inspect("new")];
+    expect(await scanNew()).to.deep.equal({ found, removed: ["gone"], isPartial: true });
+
+    for (let at = 0; at < NODE_VOLUMES_MAX; at += 1) mkdirSync(join(root, `empty-${at}`));
+    expect(await scanNew()).to.deep.equal(await scan());
   });
 
   it("remembers each removal until the leader has confirmed it", async () => {

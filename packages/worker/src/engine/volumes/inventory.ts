@@ -54,7 +54,7 @@ export class VolumeInventory implements VolumeDisk {
   readonly #removedSinceScan = new Set<string>();
   /** The removals that a full disk had no room for. The leader must learn of them too. */
   readonly #unrecorded = new Set<string>();
-  #listener: (() => void) | undefined;
+  #listener: ((name: string) => void) | undefined;
 
   constructor(root: string) {
     this.#root = root;
@@ -63,16 +63,16 @@ export class VolumeInventory implements VolumeDisk {
     this.disks = new DataDisks(dirname(root));
   }
 
-  onChange(listener: () => void): void {
+  onChange(listener: (name: string) => void): void {
     this.#listener = listener;
   }
 
-  changed(): void {
-    this.#listener?.();
+  changed(name: string): void {
+    this.#listener?.(name);
   }
 
-  scan(done: (report: VolumeReport | undefined) => void): void {
-    this.#scan().then(done, () => done(undefined));
+  scan(done: (report: VolumeReport | undefined) => void, names?: ReadonlySet<string>): void {
+    this.#scan(names).then(done, () => done(undefined));
   }
 
   /** Gives the volume its identity, if it has none yet. */
@@ -119,7 +119,7 @@ export class VolumeInventory implements VolumeDisk {
       return true;
     });
     if (isRecorded !== true) this.#unrecorded.add(name);
-    this.changed();
+    this.changed(name);
     return isRecorded === true;
   }
 
@@ -133,19 +133,22 @@ export class VolumeInventory implements VolumeDisk {
     });
   }
 
-  async #scan(): Promise<VolumeReport> {
+  async #scan(changed: ReadonlySet<string> | undefined): Promise<VolumeReport> {
     this.#removedSinceScan.clear();
     const recorded = await listNames(this.#removals);
     const removed = [...new Set([...recorded, ...this.#unrecorded])].slice(0, NODE_VOLUMES_MAX);
+    const all = await listNames(this.#root);
+    // Only a list of all volumes can keep their number within the limit.
+    const isPartial = changed !== undefined && all.length <= NODE_VOLUMES_MAX;
     const found: FoundVolume[] = [];
     // A replaced volume comes first: if it were left out, it would count as removed.
-    for (const name of new Set([...removed, ...(await listNames(this.#root))])) {
+    for (const name of new Set([...removed, ...(isPartial ? changed : all)])) {
       const volume = this.isUnusedAnonymous(name) ? undefined : this.inspect(name);
       if (volume && found.length === NODE_VOLUMES_MAX) return { found, removed, isPartial: true };
       if (volume) found.push(volume);
       await yieldToLoop();
     }
-    return { found, removed };
+    return { found, removed, ...(isPartial && { isPartial }) };
   }
 
   /** An anonymous volume gets an identity only if a service mounts it by its name. */

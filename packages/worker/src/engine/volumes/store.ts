@@ -130,7 +130,7 @@ export class VolumeStore {
     if (existing !== undefined) {
       if (owner !== undefined && (await isUnclaimed(existing.path, owner)))
         await chownVolume(existing.path, owner);
-      this.inventory.changed();
+      this.inventory.changed(name);
       return ok(existing);
     }
     const directory = join(this.root, name);
@@ -146,7 +146,7 @@ export class VolumeStore {
     await fs.writeFile(unique, JSON.stringify(file), { mode: 0o600, flush: true });
     await fs.rename(unique, join(directory, "volume.json"));
     for (const parent of [directory, this.root]) await syncPath(parent);
-    this.inventory.changed();
+    this.inventory.changed(name);
     return ok({ ...file, name, path });
   }
 
