@@ -14,7 +14,7 @@ import {
 import { buildContainerEvents } from "./container-events.ts";
 import { inspectContainer } from "./container-inspect.ts";
 import { getContainerNetworks, listContainers, toContainerSummary } from "./container-list.ts";
-import { buildExecId, findByExecId, findContainer } from "./find-container.ts";
+import { buildExecId, findByExecId, findContainer, mayMatchContainer } from "./find-container.ts";
 import { formatHumanDuration } from "./human-duration.ts";
 
 const NOW = 1_800_000_000_000;
@@ -250,6 +250,29 @@ describe("find-container", () => {
     expect(found("web.2.ccc")).to.equal("ccc");
     expect(found("/web.2.ccc")).to.equal("ccc");
     expect(found("web.2")).to.equal("bbb");
+  });
+
+  it("finds the same among the few rows that may match", () => {
+    const rows = [
+      ...ROWS,
+      container("x", { serviceName: "web.2" }),
+      container("y", { serviceName: "we" }),
+    ];
+    const id = containerId(taskId("bbb"));
+    const select = (reference: string) =>
+      rows.filter((row) => mayMatchContainer(row.taskId, row.serviceName, reference));
+    for (const reference of [
+      id,
+      id.slice(0, 1),
+      "/web.2.ccc",
+      "web.2",
+      "web.2.1",
+      "web",
+      "",
+      "we.1",
+    ])
+      expect(findContainer(select(reference), reference)).to.eql(findContainer(rows, reference));
+    expect([select(id).length, select("we.1").length]).to.eql([1, 1]);
   });
 
   it("takes a slot's draining task only if no other runs", () => {

@@ -40,6 +40,13 @@ export function findContainer<Row extends ContainerInfo>(
   return badRequest(`multiple IDs found with provided prefix: ${reference}`);
 }
 
+/** False if `findContainer` cannot choose this task. It spares the building of the task's row. */
+export function mayMatchContainer(taskId: TaskId, serviceName: string, reference: string): boolean {
+  const name = reference.startsWith("/") ? reference.slice(1) : reference;
+  if (name === serviceName || name.startsWith(`${serviceName}.`)) return true;
+  return hasContainerIdPrefix(taskId, name);
+}
+
 export function noSuchContainer(reference: string): Checked<never> {
   return apiError(404, "container-not-found", `No such container: ${reference}`);
 }

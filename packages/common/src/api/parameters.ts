@@ -132,7 +132,7 @@ export const DOCKER_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly
 
 /** Extra parameters that Skein's command line and managers send, for features that Docker lacks. */
 export const SKEIN_QUERY_PARAMETERS: Readonly<Partial<Record<Endpoint, readonly string[]>>> = {
-  "GET /containers/json": ["single"],
+  "GET /containers/json": ["reference", "single"],
   "GET /events": ["asked", "single"],
   "GET /networks": ["asked"],
   "GET /services/{id}/logs": [

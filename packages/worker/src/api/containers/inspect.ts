@@ -15,7 +15,12 @@ import { isInsideContainer } from "../../engine/process/stat.ts";
 import { HOST_TOOL_TIMEOUT_MS } from "../../limits.ts";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import type { ExecRegistry } from "../exec/registry.ts";
-import { listLocalContainers, requireContainer, requireRunningContainer } from "./lookup.ts";
+import {
+  listLocalContainers,
+  listMatchingContainers,
+  requireContainer,
+  requireRunningContainer,
+} from "./lookup.ts";
 import { withLayerSizes } from "./size.ts";
 
 /** Output of `ps` that is read: 10,000 processes with long command lines. */
@@ -28,7 +33,11 @@ export async function serveContainerList(
   const context = { now: Date.now(), networkId: "", withSize: hasQueryFlag(request, "size") };
   // Managers request only standalone containers, which the store does not know.
   const standaloneOnly = hasQueryFlag(request, "single");
-  const known = listLocalContainers(deps).filter((row) => !standaloneOnly || isStandalone(row));
+  // They add the reference when they look for the node of one container.
+  const reference = standaloneOnly ? request.query.get("reference") : null;
+  const all =
+    reference === null ? listLocalContainers(deps) : listMatchingContainers(deps, reference);
+  const known = all.filter((row) => !standaloneOnly || isStandalone(row));
   const rows = orThrow(listContainers(known, request.query));
   const sized = context.withSize ? await withLayerSizes(deps, rows) : rows;
   const complete = await withTaskImages(sized, deps.images.readConfig);

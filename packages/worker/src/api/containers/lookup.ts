@@ -4,7 +4,11 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Checked } from "@skein/common/api/api-error";
 import { containerId, containerState, isStandalone } from "@skein/common/api/container";
-import { findContainer, noSuchContainer } from "@skein/common/api/find-container";
+import {
+  findContainer,
+  mayMatchContainer,
+  noSuchContainer,
+} from "@skein/common/api/find-container";
 import type { TaskId } from "@skein/common/ids";
 import { isContainerImage } from "@skein/common/image/reference";
 import { isActiveState } from "@skein/common/model/task-state";
@@ -21,6 +25,22 @@ export function listLocalContainers(deps: ContainerDeps): readonly LocalContaine
   return deps.worker.tasks().flatMap((task) => toContainer(deps, task) ?? []);
 }
 
+/** The containers that a name or an id may mean. A row reads files, so no other row is built. */
+export function listMatchingContainers(
+  deps: ContainerDeps,
+  reference: string,
+): readonly LocalContainer[] {
+  const mayMatch = (task: ContainerTask): boolean => {
+    // A standalone container builds its assignment anew for each call.
+    const name = deps.standalone.task(task.taskId)?.record.name ?? task.assignment()?.serviceName;
+    return name !== undefined && mayMatchContainer(task.taskId, name, reference);
+  };
+  return deps.worker
+    .tasks()
+    .filter(mayMatch)
+    .flatMap((task) => toContainer(deps, task) ?? []);
+}
+
 /** The tasks that have ended, and do not restart in place. */
 export function listEndedTasks(deps: ContainerDeps): readonly LocalContainer[] {
   const node = { hasLeader: deps.machine?.().connected === true, wall: Date.now() };
@@ -33,7 +53,7 @@ export function findLocalContainer(
   deps: ContainerDeps,
   reference: string,
 ): Checked<LocalContainer> {
-  return findContainer(listLocalContainers(deps), reference);
+  return findContainer(listMatchingContainers(deps, reference), reference);
 }
 
 /** The container's current state, or undefined once the task is forgotten. */

@@ -23,7 +23,7 @@ import {
 import { resolveNetwork } from "../../networks.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiRequest, jsonBody } from "../request.ts";
-import { openNodeRequest, requestNode } from "./request.ts";
+import { openNodeRequest, pollNode, requestNode } from "./request.ts";
 
 /** Connecting a container may wait for the leader twice, and then for the node's network. */
 const CONNECT_TIMEOUT_MS = 60_000;
@@ -169,43 +169,64 @@ export interface StandaloneContainerRow {
 }
 
 /** Lists this node's containers first. Skips a node that does not respond. */
-export async function listStandaloneContainers(
+export function listStandaloneContainers(
   backend: ApiBackend,
   query: URLSearchParams,
 ): Promise<readonly StandaloneContainerRow[]> {
-  const own = backend.config.nodeId;
-  const managers = backend.view.nodes
+  return listOnNodes(backend, [backend.config.nodeId, ...listOtherManagers(backend)], query);
+}
+
+/**
+ * Matches a name, an id, an id prefix, or the id of an `exec` in the container. A name goes before
+ * a prefix, and this node before the others.
+ */
+export async function findStandaloneContainer(
+  backend: ApiBackend,
+  reference: string,
+  isExec: boolean,
+): Promise<StandaloneContainerRow | undefined> {
+  const wanted = isExec ? reference.slice(0, EXEC_ID_CONTAINER_DIGITS) : reference;
+  const name = `/${wanted.replace(/^\//, "")}`;
+  const hasName = ({ row }: StandaloneContainerRow): boolean => row.Names.includes(name);
+  const hasPrefix = ({ row }: StandaloneContainerRow): boolean => row.Id.startsWith(wanted);
+  const isWholeId = wanted.length >= EXEC_ID_CONTAINER_DIGITS;
+
+  // A worker of 0.16.0 ignores `reference`, and lists all its containers.
+  const query = new URLSearchParams({ all: "1", reference: wanted });
+  // Every request about a container asks this node, so the link to it stays open.
+  const own = await listOnNodes(backend, [backend.config.nodeId], query, pollNode);
+  const certain = own.find(hasName) ?? (isWholeId ? own.find(hasPrefix) : undefined);
+  if (certain !== undefined) return certain;
+
+  const all = [...own, ...(await listOnNodes(backend, listOtherManagers(backend), query))];
+  return all.find(hasName) ?? all.find(hasPrefix);
+}
+
+function listOtherManagers({ view, config }: ApiBackend): readonly NodeId[] {
+  return view.nodes
     .list()
-    .filter(
-      ({ id, spec, status }) => id !== own && spec.role === "manager" && status.state === "ready",
-    )
-    .map(({ id }) => id);
-  const path = `/containers/json?${new URLSearchParams([...query, ["single", "1"]])}`;
+    .filter(({ spec, status }) => spec.role === "manager" && status.state === "ready")
+    .map(({ id }) => id)
+    .filter((id) => id !== config.nodeId);
+}
+
+async function listOnNodes(
+  backend: ApiBackend,
+  nodes: readonly NodeId[],
+  query: URLSearchParams,
+  send = requestNode,
+): Promise<readonly StandaloneContainerRow[]> {
   const options = {
-    path,
+    path: `/containers/json?${new URLSearchParams([...query, ["single", "1"]])}`,
     timeoutMs: STANDALONE_QUERY_TIMEOUT_MS,
     bytesMax: STANDALONE_RESPONSE_BYTES_MAX,
   };
   const found = await Promise.all(
-    [own, ...managers].map(async (node) => {
-      const result = await requestNode(backend, node, options);
+    nodes.map(async (node) => {
+      const result = await send(backend, node, options);
       const rows = result.ok ? decodeWith(containerRowsSchema, result.value) : result;
       return rows.ok ? rows.value.map((row) => ({ nodeId: node, row })) : [];
     }),
   );
   return found.flat();
-}
-
-/** Matches a name, an id, an id prefix, or the id of an `exec` in the container. */
-export function findStandaloneContainer(
-  containers: readonly StandaloneContainerRow[],
-  reference: string,
-  isExec: boolean,
-): StandaloneContainerRow | undefined {
-  const wanted = isExec ? reference.slice(0, EXEC_ID_CONTAINER_DIGITS) : reference;
-  const name = `/${wanted.replace(/^\//, "")}`;
-  return (
-    containers.find(({ row }) => row.Names.includes(name)) ??
-    containers.find(({ row }) => row.Id.startsWith(wanted))
-  );
 }

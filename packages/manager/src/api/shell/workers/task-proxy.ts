@@ -31,7 +31,7 @@ import { resolveNode } from "../../resolve.ts";
 import { listClusterContainers } from "../../tasks.ts";
 import type { ApiBackend } from "../backend.ts";
 import { relayResponse, stripHopByHopHeaders } from "../forward/leader-proxy.ts";
-import { findStandaloneContainer, listStandaloneContainers } from "./local-node.ts";
+import { findStandaloneContainer } from "./local-node.ts";
 import { respondForUnreachableNode } from "./unreachable-node.ts";
 
 /** Concurrent requests to one node: half of what its API accepts. Further requests wait. */
@@ -142,9 +142,8 @@ export class TaskProxy {
     const what = "standalone containers";
     if (match.route.scope === "here") return ok({ nodeId: this.#backend.config.nodeId, what });
     if (this.#findTask(match).ok) return undefined;
-    const containers = await listStandaloneContainers(this.#backend, new URLSearchParams("all=1"));
     const isExec = match.route.path.startsWith("/exec/");
-    const found = findStandaloneContainer(containers, match.subject, isExec);
+    const found = await findStandaloneContainer(this.#backend, match.subject, isExec);
     return found === undefined ? undefined : ok({ nodeId: found.nodeId, what });
   }
 
