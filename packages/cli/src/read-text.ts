@@ -18,7 +18,7 @@ export function decodeTextFile(path: string, bytes: Uint8Array): CodedResult<str
   return text.ok ? text : fail(`${path} ${text.error}`);
 }
 
-/** Reads at most one chunk past the limit, whatever size the file reports. The code is then EFBIG. */
+/** Reads at most one chunk past the limit, whatever size the file reports, and fails with EFBIG. */
 export function readBoundedFile(path: string, bytesMax: number): CodedResult<Buffer> {
   let file = 0;
   try {

@@ -95,7 +95,7 @@ async function selectUnused(
   throw new ApiException(503, "unavailable", message);
 }
 
-/** Lets the leader learn of a change before the client's next command. By default, of any volume. */
+/** Lets the leader learn of a change before the client's next command: in `names`, or in any. */
 export function reportChange(
   { volumeReporter: reporter }: ContainerDeps,
   names?: readonly string[],

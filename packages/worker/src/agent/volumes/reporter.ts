@@ -4,7 +4,7 @@
  * Invariant R1: the disk remembers a removal until the leader has stored it. Without that record,
  * the leader takes the volume for missing, and its tasks wait.
  *
- * A change reports only its own volume, so that it costs the same beside a thousand others.
+ * A change is sent as a partial report, so that it stays cheap beside a thousand other volumes.
  */
 
 import type { SessionId } from "@skein/common/ids";
@@ -71,7 +71,7 @@ export class VolumeReporter {
 
   /**
    * Reports now, even if nothing has changed. `done` is called after the attempt. With `names`, the
-   * report need only have those volumes and the removed ones.
+   * report may leave out other volumes.
    */
   report(done?: () => void, names?: readonly string[]): void {
     this.#due ??= { names: new Set(), callbacks: [] };

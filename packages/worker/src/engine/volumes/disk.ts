@@ -5,7 +5,7 @@ import type { FoundVolume, VolumeReport } from "@skein/common/model/volume";
 export interface VolumeDisk {
   /**
    * The callback gets undefined if the disk cannot be read. With `names`, the report may be a
-   * partial one, of those volumes and the removed ones.
+   * partial one: of those volumes, the removed ones, and those that have got their first file.
    */
   scan(done: (report: VolumeReport | undefined) => void, names?: ReadonlySet<string>): void;
   inspect(name: string): FoundVolume | undefined;

@@ -55,6 +55,12 @@ describe("a node's inventory of volumes", () => {
     const found = [store.inventory.inspect("new")];
     expect(await scanNew()).to.deep.equal({ found, removed: ["gone"], isPartial: true });
 
+    writeFileSync(join(root, "other/_data/file"), "");
+    const filled = [...found, store.inventory.inspect("other")];
+    expect(await scanNew()).to.deep.include({ found: filled });
+    expect(await scanNew()).to.deep.include({ found });
+    expect(await scan()).to.deep.include({ found: filled });
+
     for (let at = 0; at < NODE_VOLUMES_MAX; at += 1) mkdirSync(join(root, `empty-${at}`));
     expect(await scanNew()).to.deep.equal(await scan());
   });

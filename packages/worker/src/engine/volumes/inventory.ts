@@ -54,6 +54,8 @@ export class VolumeInventory implements VolumeDisk {
   readonly #removedSinceScan = new Set<string>();
   /** The removals that a full disk had no room for. The leader must learn of them too. */
   readonly #unrecorded = new Set<string>();
+  /** The volumes that a scan has reported with data. A partial scan need not look at them. */
+  readonly #filled = new Set<string>();
   #listener: ((name: string) => void) | undefined;
 
   constructor(root: string) {
@@ -140,12 +142,20 @@ export class VolumeInventory implements VolumeDisk {
     const all = await listNames(this.#root);
     // Only a list of all volumes can keep their number within the limit.
     const isPartial = changed !== undefined && all.length <= NODE_VOLUMES_MAX;
+    if (!isPartial) this.#filled.clear();
+    for (const name of [...removed, ...(changed ?? [])]) this.#filled.delete(name);
+    const wanted = new Set([...removed, ...(isPartial ? changed : all)]);
+
     const found: FoundVolume[] = [];
     // A replaced volume comes first: if it were left out, it would count as removed.
-    for (const name of new Set([...removed, ...(isPartial ? changed : all)])) {
-      const volume = this.isUnusedAnonymous(name) ? undefined : this.inspect(name);
+    for (const name of new Set([...removed, ...all])) {
+      if (this.#filled.has(name)) continue;
+      // Every report says which volumes have got their first file, because that ties tasks to them.
+      const isDue = wanted.has(name) || hasFiles(join(this.#root, name, "_data"));
+      const volume = isDue && !this.isUnusedAnonymous(name) ? this.inspect(name) : undefined;
       if (volume && found.length === NODE_VOLUMES_MAX) return { found, removed, isPartial: true };
       if (volume) found.push(volume);
+      if (volume?.hasData) this.#filled.add(name);
       await yieldToLoop();
     }
     return { found, removed, ...(isPartial && { isPartial }) };
