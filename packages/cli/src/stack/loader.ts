@@ -14,8 +14,8 @@ import {
 import { mergeComposeFiles } from "@skein/compose/merge";
 import type { ComposeDiagnostic, YamlTree } from "@skein/compose/tree";
 import { isList, isMap, scalarText } from "@skein/compose/tree";
-import { listRelativeBinds, resolveComposePaths } from "./paths.ts";
 import { readTextFile } from "../read-text.ts";
+import { listRelativeBinds, resolveComposePaths } from "./paths.ts";
 import { parseYamlFile } from "./read-yaml.ts";
 import type { YamlLineIndex } from "./yaml-lines.ts";
 

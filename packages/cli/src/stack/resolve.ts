@@ -12,8 +12,8 @@ import { pairsToMap } from "@skein/compose/merge-rules";
 import type { ComposeDiagnostic, YamlMap, YamlTree } from "@skein/compose/tree";
 import { isList, isMap, mapAt, scalarText } from "@skein/compose/tree";
 import { CONFIG_BYTES_MAX } from "../limits.ts";
-import { type StackInput, toInputs } from "./inputs.ts";
 import { readBoundedFile, readTextFile } from "../read-text.ts";
+import { type StackInput, toInputs } from "./inputs.ts";
 
 export interface StackFileContent {
   readonly kind: "configs" | "secrets";

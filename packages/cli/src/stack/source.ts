@@ -4,9 +4,9 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import type { ProjectOrigin, SourceRecord } from "@skein/compose/source-record";
 import { mapAt } from "@skein/compose/tree";
+import { readTextFile } from "../read-text.ts";
 import type { LoadedStack } from "./load.ts";
 import { readGit } from "./project-paths/git.ts";
-import { readTextFile } from "../read-text.ts";
 import { parseYamlFile } from "./read-yaml.ts";
 
 /** The longest search for the first commit, which walks the whole history. */

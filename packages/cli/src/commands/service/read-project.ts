@@ -7,8 +7,8 @@ import { findDockerfile, peekDockerfile } from "../../build/context.ts";
 import { findStartCommand, type NodeManifest, readNodeManifest } from "../../build/node-app.ts";
 import { ImportReport } from "../../import/imported.ts";
 import { parseProcfile } from "../../import/procfile.ts";
-import { listPaths } from "../../stack/project-paths/scan.ts";
 import { readTextFile } from "../../read-text.ts";
+import { listPaths } from "../../stack/project-paths/scan.ts";
 
 /** `program` is any command that is not Node.js, and `guess` only a command to try. */
 export type ProjectKind = "dockerfile" | "vite" | "node" | "program" | "static" | "guess";

@@ -6,9 +6,9 @@ import type { Command } from "commander";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { findSnapshotDirectory, nameProjectSnapshot } from "../../local/project-snapshots.ts";
 import { shellQuote } from "../../output/text.ts";
+import { readTextFile } from "../../read-text.ts";
 import { DEFAULT_COMPOSE_FILES } from "../../stack/load.ts";
 import { derivePathName } from "../../stack/project-paths/decide.ts";
-import { readTextFile } from "../../read-text.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
 import { connectApi } from "../shared/requests.ts";
 import {

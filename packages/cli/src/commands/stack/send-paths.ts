@@ -20,6 +20,7 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
+import { readBoundedFile } from "../../read-text.ts";
 import { findMissingBinds, listRequiredBinds } from "../../stack/absolute-binds.ts";
 import { hasDataBinds, tieStackBinds } from "../../stack/bind-data.ts";
 import type { LoadedStack } from "../../stack/load.ts";
@@ -35,7 +36,6 @@ import {
 import { createPathScanner } from "../../stack/project-paths/scan.ts";
 import { listProjectPaths, type ProjectPath } from "../../stack/project-paths/uses.ts";
 import { packVolumePaths } from "../../stack/project-paths/volume-archive.ts";
-import { readBoundedFile } from "../../read-text.ts";
 import { pushBundle } from "../image/push-bundle.ts";
 import { toUnlistedCopy } from "../resource/volume-choice.ts";
 import { claimUploadedCopy, fetchVolumeList } from "../resource/volume-table.ts";

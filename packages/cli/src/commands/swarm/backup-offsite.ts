@@ -19,8 +19,8 @@ import type { ApiClient } from "../../api/client.ts";
 import { formatAge } from "../../output/age.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize } from "../../output/text.ts";
-import { fetchMachineReport } from "../../server/machines.ts";
 import { readTextFile } from "../../read-text.ts";
+import { fetchMachineReport } from "../../server/machines.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
 import { callRoute, connectApi } from "../shared/requests.ts";
 import {
