@@ -1,6 +1,7 @@
 /** Tests the process engine on real processes: exits, stopping, adoption and cleanup. */
 
-import { execFileSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
@@ -254,6 +255,37 @@ describe("the process engine", function () {
       await bench.started(task);
       expect(await bench.event("exited", task.taskId)).to.deep.include({ exitCode: 3 });
       expect(listProcesses(task.taskId)).to.deep.equal([]);
+    });
+
+    /** Runs `script` outside a task, and stops the task after a scan and the script's second step. */
+    async function stopBeside(script: (task: string) => string): Promise<ChildProcess> {
+      const task = shell("sleep 1000");
+      await bench.started(task);
+      const other = spawn("/bin/sh", ["-c", script(task.taskId)], { detached: true, env: {} });
+      await once(other.stdout, "data");
+      await bench.engine.members(task.taskId);
+      other.stdin.write("\n");
+      await once(other.stdout, "data");
+      bench.engine.stop(task.taskId);
+      await bench.event("exited", task.taskId);
+      return other;
+    }
+
+    it("a stray that got the task's variable at an exec, after a scan had seen it", async () => {
+      const stray = await stopBeside(
+        (task) => `echo; read -r _; SKEIN_TASK_ID=${task} exec /bin/sh -c 'echo; read -r _'`,
+      );
+      expect(await bench.until(() => stray.signalCode ?? undefined, "its end")).to.equal("SIGTERM");
+    });
+
+    it("but no reader that had the task's output open during a scan", async () => {
+      const open = (task: string) => `exec 9<${join(bench.directory, "tasks", task, "stdout")}`;
+      const reader = await stopBeside(
+        (task) => `${open(task)}; echo; read -r _; exec 9<&-; echo; read -r _; exit 7`,
+      );
+      reader.stdin?.on("error", () => undefined).end();
+      await bench.until(() => reader.exitCode ?? reader.signalCode ?? undefined, "its end");
+      expect(reader.exitCode).to.equal(7);
     });
 
     it("a child that cleared its environment", async () => {

@@ -29,6 +29,7 @@ describe("processes in /proc", () => {
         stackStart: 28,
         environmentStart: 50,
         environmentEnd: 51,
+        isInExec: false,
         isOver: false,
       });
     });

@@ -24,6 +24,8 @@ export interface ProcessStat {
   readonly stackStart: number;
   readonly environmentStart: number;
   readonly environmentEnd: number;
+  /** `execve` has replaced the memory, and has not yet set up the environment and the code. */
+  readonly isInExec: boolean;
   /**
    * A zombie has ended, whether or not its parent has reaped it. But `state` describes only the
    * main thread. The process keeps its ports, locks and files until the last thread exits.
@@ -54,6 +56,8 @@ export function parseProcessStat(text: string): ProcessStat | undefined {
     stackStart: field(28),
     environmentStart: field(50),
     environmentEnd: field(51),
+    // The code's address is set last. It reads as 1 where it is hidden, and as 0 without memory.
+    isInExec: field(23) > 0 && field(26) === 0,
     isOver: (state === "Z" || state === "X") && field(20) < 2,
   };
 }

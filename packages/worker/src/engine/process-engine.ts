@@ -539,9 +539,10 @@ export class ProcessEngine implements TaskEngine {
     const hasFailed = !this.#maybeStarted(running) && !running.stopped;
     this.#background("end", taskId, async () => {
       const exitCode = (await this.#deps.files.readStatus(taskId)) ?? KILLED;
-      await this.#trees.ended(running.tree, () => running.graceTimer === undefined);
+      const isGone = await this.#trees.ended(running.tree, () => running.graceTimer === undefined);
       running.graceTimer?.cancel();
-      await this.#destroy(running.tree);
+      if (isGone) this.#access.interrupt(taskId);
+      else await this.#destroy(running.tree);
       // Before the report, so that a worker that is shutting down leaves no mount behind.
       await this.#releaseVolumes(taskId);
       this.#processes.delete(taskId);

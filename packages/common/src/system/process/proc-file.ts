@@ -37,6 +37,19 @@ export function readProcOrEmpty(path: string, encoding: BufferEncoding = "latin1
   }
 }
 
+/** Like `readProcOrEmpty`, for a short file that the kernel returns in one read, such as `stat`. */
+export function readProcLine(path: string): string {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    return shared.toString("latin1", 0, readSync(descriptor, shared, 0, shared.length, null));
+  } catch {
+    return "";
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
+
 /** Returns "" on any error. */
 export function readProcLink(path: string): string {
   try {

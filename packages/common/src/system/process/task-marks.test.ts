@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,14 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
 import { needLinux } from "../skip.testing.ts";
 import { readProcessStat } from "./process-stat.ts";
-import {
-  LONG_ENVIRONMENT_BYTES,
-  type ProcessEnvironmentCache,
-  readTaskMarkers,
-  scanTaskProcesses,
-  TASK_MARKER_FD,
-  withDescendantProcesses,
-} from "./task-marks.ts";
+import { readTaskMarkers, TASK_MARKER_FD, withDescendantProcesses } from "./task-marks.ts";
 
 describe("marks of a task's process", () => {
   let directory: string;
@@ -36,7 +28,7 @@ describe("marks of a task's process", () => {
     child = spawn("/bin/sleep", ["60"], { env, stdio: [...stdio, output] });
     const pid = child.pid ?? 0;
     // `spawn` returns in the middle of the exec, before the kernel shows the new environment.
-    while (readProcessStat(pid)?.environmentEnd === 0) await sleep(1);
+    while (readProcessStat(pid)?.isInExec === true) await sleep(1);
     return readTaskMarkers(pid);
   }
 
@@ -56,23 +48,6 @@ describe("marks of a task's process", () => {
   it("do not include text inside another variable", async () => {
     const found = await marks({ A: "SKEIN_TASK_ID=task-3", MY_SKEIN_TASK_ID: "task-4" }, 3);
     expect([...found].filter((mark) => mark.includes("SKEIN_"))).to.deep.equal([]);
-  });
-
-  it("are read once from a long environment, and again after an exec", async () => {
-    const script = "read -r _; SKEIN_TASK_ID=next exec /bin/sh -c 'echo; read -r _'";
-    const env = { LONG: "x".repeat(LONG_ENVIRONMENT_BYTES), SKEIN_TASK_ID: "first" };
-    const shell = spawn("/bin/sh", ["-c", `echo; ${script}`], { env });
-    child = shell;
-    const known: ProcessEnvironmentCache = new Map();
-    const search = () => [...scanTaskProcesses(known)].find(({ pid }) => pid === shell.pid)?.marks;
-    await once(shell.stdout, "data");
-    expect(search()).to.include("SKEIN_TASK_ID=first");
-    for (const key of known.keys()) known.set(key, ["SKEIN_TASK_ID=remembered"]);
-    expect(search()).to.include("SKEIN_TASK_ID=remembered");
-    shell.stdin.write("\n");
-    await once(shell.stdout, "data");
-    expect(search()).to.include("SKEIN_TASK_ID=next");
-    expect([...known.keys()].filter((key) => key.startsWith(`${shell.pid} `))).to.have.length(1);
   });
 
   it("are empty for a process that does not exist", () => {

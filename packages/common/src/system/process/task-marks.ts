@@ -4,16 +4,12 @@
  * PostgreSQL, nginx) overwrite their environment with a new title.
  */
 
+import { lstatSync } from "node:fs";
 import type { ProcessStat } from "../../proc-stat.ts";
-import { readProcFileShared, readProcLink, readProcOrEmpty } from "./proc-file.ts";
+import { readProcFileShared, readProcLink } from "./proc-file.ts";
 import { scanProcesses } from "./process-stat.ts";
 import { HAS_PROCFS, readAllPsRows } from "./ps.ts";
 
-/**
- * A search of /proc reads a process environment of this size or more only once, and caches what it
- * found.
- */
-export const LONG_ENVIRONMENT_BYTES = 32 * 1024;
 /**
  * A task without a control group keeps this file descriptor open to its output file, so that its
  * processes can be recognised even after a daemon closes 0 to 2. A shell cannot redirect a
@@ -25,6 +21,8 @@ export const TASK_MARKER_FD = 9;
 export const TASK_WRAPPER_NAME = "skein-task";
 
 const PREFIX = "SKEIN_";
+/** Errors that say nothing about the process whose file was opened. */
+const SHORTAGE_CODES = new Set(["EMFILE", "ENFILE", "ENOMEM"]);
 
 /** A process's parent and session. */
 type ProcessLineage = Pick<ProcessStat, "pid" | "parent" | "session">;
@@ -35,26 +33,58 @@ type ProcessLineage = Pick<ProcessStat, "pid" | "parent" | "session">;
  * (`<task>/stdout`). For another user's process, only the control groups are visible.
  */
 export function readTaskMarkers(pid: number): ReadonlySet<string> {
-  return collectMarks(pid, readSkeinVariables(pid));
+  return toTaskMarkers(readMarkSources(pid)?.text ?? "");
 }
 
-function collectMarks(pid: number, variables: readonly string[] | undefined): ReadonlySet<string> {
-  const paths = [
-    readProcOrEmpty(`/proc/${pid}/cgroup`),
-    ...[1, 2, TASK_MARKER_FD].map((fd) => readProcLink(`/proc/${pid}/fd/${fd}`)),
-    variables !== undefined ? "" : findHostsFile(pid),
-  ];
-  return new Set([...(variables ?? []), ...paths.flatMap((path) => path.split(/[/\n]/))]);
+export interface MarkSources {
+  /** Skein's variables, each followed by a NUL, and then the paths. Processes often share it. */
+  readonly text: string;
+  readonly hasEnvironment: boolean;
 }
 
-/** Skein's own variables. Undefined if the environment is empty or cannot be read. */
-function readSkeinVariables(pid: number): readonly string[] | undefined {
-  let bytes: Buffer;
+/** Undefined if descriptors or memory are short, so that no caller remembers too few marks. */
+export function readMarkSources(pid: number): MarkSources | undefined {
   try {
-    bytes = readProcFileShared(`/proc/${pid}/environ`);
+    const variables = parseSkeinVariables(readVisibleFile(`/proc/${pid}/environ`));
+    const paths = [
+      readVisibleFile(`/proc/${pid}/cgroup`).toString("latin1"),
+      ...[1, 2, TASK_MARKER_FD].map((fd) => readDescriptorPath(`/proc/${pid}/fd/${fd}`)),
+      variables !== undefined ? "" : findHostsFile(pid),
+    ];
+    const text = [...(variables ?? []), paths.join("/")].join("\0");
+    return { text, hasEnvironment: variables !== undefined };
   } catch {
     return undefined;
   }
+}
+
+export function toTaskMarkers(text: string): ReadonlySet<string> {
+  const variables = text.split("\0");
+  const paths = variables.pop() ?? "";
+  return new Set([...variables, ...paths.split(/[/\n]/)]);
+}
+
+/** Most processes lack one of the descriptors, and a check is much cheaper than an exception. */
+function readDescriptorPath(link: string): string {
+  try {
+    return lstatSync(link, { throwIfNoEntry: false }) === undefined ? "" : readProcLink(link);
+  } catch {
+    return "";
+  }
+}
+
+/** Empty if the file is hidden or gone. The bytes are valid until the next read. */
+function readVisibleFile(path: string): Buffer {
+  try {
+    return readProcFileShared(path);
+  } catch (error) {
+    if (SHORTAGE_CODES.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    return Buffer.alloc(0);
+  }
+}
+
+/** Skein's own variables. Undefined if the environment is empty. */
+function parseSkeinVariables(bytes: Buffer): readonly string[] | undefined {
   if (!bytes.includes(0)) return undefined;
   const found: string[] = [];
   for (let at = bytes.indexOf(PREFIX); at >= 0; at = bytes.indexOf(PREFIX, at + 1)) {
@@ -65,19 +95,6 @@ function readSkeinVariables(pid: number): readonly string[] | undefined {
   return found;
 }
 
-/** Caches Skein's variables from long environments between searches. */
-export type ProcessEnvironmentCache = Map<string, readonly string[] | undefined>;
-
-/**
- * Returns the cache key of a long environment: the process and the environment's address, which an
- * exec changes. Undefined for a short environment.
- */
-function longEnvironmentKey(stat: ProcessStat): string | undefined {
-  const { pid, startTime, environmentStart: start, environmentEnd: end } = stat;
-  const isLong = end - start >= LONG_ENVIRONMENT_BYTES;
-  return isLong ? `${pid} ${startTime} ${start} ${end}` : undefined;
-}
-
 /**
  * Returns the source of a container process's /etc/hosts mount, which is in its task's directory.
  * This identifies a process under a subordinate uid, whose variables and descriptors cannot be
@@ -86,7 +103,8 @@ function longEnvironmentKey(stat: ProcessStat): string | undefined {
 function findHostsFile(pid: number): string {
   const namespace = readProcLink(`/proc/${pid}/ns/user`);
   if (namespace === "" || namespace === readProcLink("/proc/self/ns/user")) return "";
-  return /(\S+) \/etc\/hosts /.exec(readProcOrEmpty(`/proc/${pid}/mountinfo`))?.[1] ?? "";
+  const mounts = readVisibleFile(`/proc/${pid}/mountinfo`).toString("latin1");
+  return /(\S+) \/etc\/hosts /.exec(mounts)?.[1] ?? "";
 }
 
 export interface ScannedProcess extends ProcessStat {
@@ -95,12 +113,10 @@ export interface ScannedProcess extends ProcessStat {
 
 /**
  * Yields every living process but this one, with the marks that can tie it to a task. Without /proc
- * the only marks are Skein's environment variables. A caller that searches often passes the same
- * `known` each time, so that no long environment is read twice.
+ * the only marks are Skein's environment variables. A caller that searches often uses
+ * process-scanner.ts.
  */
-export function* scanTaskProcesses(
-  known: ProcessEnvironmentCache = new Map(),
-): Generator<ScannedProcess> {
+export function* scanTaskProcesses(): Generator<ScannedProcess> {
   if (!HAS_PROCFS) {
     for (const { command, ...stat } of readAllPsRows()) {
       const marks = new Set(command.match(/(?<= )SKEIN_\S+/g));
@@ -108,14 +124,8 @@ export function* scanTaskProcesses(
     }
     return;
   }
-  const before = new Map(known);
-  known.clear();
-  for (const stat of scanProcesses()) {
-    const key = longEnvironmentKey(stat);
-    const variables = before.get(key ?? "") ?? readSkeinVariables(stat.pid);
-    if (key !== undefined) known.set(key, variables);
-    yield Object.assign(stat, { marks: collectMarks(stat.pid, variables) });
-  }
+  for (const stat of scanProcesses())
+    yield Object.assign(stat, { marks: readTaskMarkers(stat.pid) });
 }
 
 /** Adds the members of sessions that known processes lead, and all their descendants. */

@@ -16,11 +16,15 @@ import { PROC_TICK_MS, parseProcessStat } from "@skein/common/proc-stat";
 import { json, type Reply, streamReply } from "@skein/common/system/http/reply";
 import { hasQueryFlag, type RouteRequest } from "@skein/common/system/http/router";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
+import { systemClock } from "@skein/common/system/system-clock";
+import { untilTickMs } from "@skein/common/time";
 import type { ContainerDeps, LocalContainer } from "../deps.ts";
 import { getContainer, isRunning, requireContainer } from "./lookup.ts";
 
 /** Sampling interval of `stats`, as in Docker. */
 const STATS_PERIOD_MS = 1000;
+
+const clock = systemClock();
 
 interface Sample {
   readonly at: string;
@@ -66,9 +70,16 @@ async function follow(
       response.write(`${JSON.stringify(toEngine(container, now, before))}\n`);
     }
     before = now;
-    await sleep(STATS_PERIOD_MS);
+    await sleep(untilNextSampleMs());
   }
   response.end();
+}
+
+/** All streams sample at the same ticks, and so share one scan of the machine's processes. */
+function untilNextSampleMs(): number {
+  const pauseMs = untilTickMs(clock.now(), STATS_PERIOD_MS);
+  // CPU times have steps of 10 ms, so a short period would give a wrong rate.
+  return pauseMs < STATS_PERIOD_MS / 2 ? pauseMs + STATS_PERIOD_MS : pauseMs;
 }
 
 export async function sampleContainer(

@@ -14,17 +14,18 @@ import type { TaskId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { SignalName } from "@skein/common/model/signals";
 import { killProcessGroup } from "@skein/common/system/process/kill";
-import { readProcessStat } from "@skein/common/system/process/process-stat";
+import { ProcessScanner } from "@skein/common/system/process/process-scanner";
+import { listThreadChildren, readProcessStat } from "@skein/common/system/process/process-stat";
 import type { ScannedProcess } from "@skein/common/system/process/task-marks";
-import { withDescendantProcesses } from "@skein/common/system/process/task-marks";
+import { readTaskMarkers, withDescendantProcesses } from "@skein/common/system/process/task-marks";
 import { readContainerPid } from "../container/container.ts";
 import type { ProcessIdentity } from "./stat.ts";
 import {
   isInsideContainer,
   isProcessAlive,
   isStoppedState,
-  ProcessScanner,
   readCommandLine,
+  readProcessTree,
   signalProcess,
 } from "./stat.ts";
 import { WRAPPER_SIGNALS } from "./wrapper.ts";
@@ -40,6 +41,9 @@ const REAP_POLL_MS = 20;
 /** Rounds of SIGKILL before a surviving process (in uninterruptible sleep) is reported. */
 const REAP_ROUNDS_MAX = 100;
 
+/** One for all trees, so that a node's engines share their passes and what they remember. */
+const scanner = new ProcessScanner();
+
 export interface TaskProcessTree {
   readonly taskId: TaskId;
   readonly identity: ProcessIdentity;
@@ -54,7 +58,6 @@ export interface TaskProcessTree {
 export class ProcessTrees {
   readonly #bootId: string;
   readonly #clock: Clock;
-  readonly #scanner = new ProcessScanner();
 
   constructor(bootId: string, clock: Clock) {
     this.#bootId = bootId;
@@ -126,12 +129,12 @@ export class ProcessTrees {
     return (await this.members(tree)).filter(({ pid }) => pid !== tree.identity.pid);
   }
 
-  /** Resolves when no process of the tree is left, or when `isOver` returns true. */
-  async ended(tree: TaskProcessTree, isOver: () => boolean): Promise<void> {
+  /** Resolves to true when no process of the tree is left, or to false once `isOver` is true. */
+  async ended(tree: TaskProcessTree, isOver: () => boolean): Promise<boolean> {
     // A container's last output may still be on its way from the pipes to the files.
     for (let round = 0; tree.container !== undefined && round < REAP_ROUNDS_MAX; round += 1) {
       const members = await this.members(tree);
-      if (members.length === 0) return;
+      if (members.length === 0) return true;
       // A container outlives a killed `crun`. Copiers and `crun exec` end by themselves.
       const orphans = members.filter(({ pid }) => isInsideContainer(pid));
       if (isOver()) for (const orphan of orphans) signalProcess(orphan, "SIGKILL");
@@ -139,12 +142,13 @@ export class ProcessTrees {
     }
     while (!isOver()) {
       let left = await this.members(tree);
-      if (left.length === 0) return;
+      if (left.length === 0) return true;
       while (left.length > 0 && !isOver()) {
         await this.#pause(REAP_POLL_MS);
         left = this.#filterAlive(left);
       }
     }
+    return false;
   }
 
   /** SIGKILL until nothing of the tree is left; false when something survived every round. */
@@ -175,12 +179,14 @@ export class ProcessTrees {
   async #commandBegan(tree: TaskProcessTree): Promise<void> {
     const { pid } = tree.identity;
     for (let round = 0; round < COMMAND_START_POLLS_MAX && this.isAlive(tree); round += 1) {
-      const members = await this.members(tree);
+      const listsChildren = listThreadChildren(pid) !== undefined;
+      const members = listsChildren ? readProcessTree(pid) : await this.members(tree);
       // Read this after the members: `nsenter` may have replaced itself with the shell meanwhile.
       const shell = readCommandLine(pid);
       // With a terminal, the wrapper's child is `script`, not the command.
       const below = members.filter(
-        (member) => member.pid !== pid && !(tree.terminal && member.parent === pid),
+        (member) =>
+          member.pid !== pid && !member.isOver && !(tree.terminal && member.parent === pid),
       );
       if (below.some((member) => readCommandLine(member.pid) !== shell)) return;
       await this.#pause(COMMAND_START_POLL_MS);
@@ -191,15 +197,30 @@ export class ProcessTrees {
   async members(tree: TaskProcessTree): Promise<readonly ScannedProcess[]> {
     const { pid } = tree.identity;
     if (tree.identity.bootId !== this.#bootId) return [];
-    const all = await this.#scanner.all();
+    const all = await scanner.all();
     const leader = readProcessStat(pid);
     // If the pid was reused, the session with that id is not ours.
     const foreign = leader !== undefined && leader.startTime !== tree.identity.startTime;
     const inSession = (found: ScannedProcess) => !foreign && tree.watched && found.session === pid;
-    const isMarked = ({ marks }: ScannedProcess) =>
-      marks.has(`SKEIN_TASK_ID=${tree.taskId}`) || marks.has(tree.taskId);
-    const known = all.filter((found) => isMarked(found) || inSession(found));
+    const variable = `SKEIN_TASK_ID=${tree.taskId}`;
+    const known = all.filter(
+      (found) => inSession(found) || found.marks.has(variable) || this.#hasPathMark(found, tree),
+    );
     return withDescendantProcesses(known, all);
+  }
+
+  /** Call after moving a process into a task's cgroup: it has gained a mark without an exec. */
+  noteMove(pid: number): void {
+    scanner.forget(pid);
+  }
+
+  /**
+   * The mark is read again, because a log collector may have had the task's output open for only a
+   * moment. A process that has ended since the scan counts, as it may have left children.
+   */
+  #hasPathMark(found: ScannedProcess, { taskId }: TaskProcessTree): boolean {
+    if (!found.marks.has(taskId)) return false;
+    return readTaskMarkers(found.pid).has(taskId) || this.#filterAlive([found]).length === 0;
   }
 
   #pause(pauseMs: number): Promise<void> {

@@ -3,7 +3,6 @@
  * id, because a pid may have been reused by the time it is needed.
  */
 import { existsSync, readlinkSync } from "node:fs";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { SignalName } from "@skein/common/model/signals";
 import type { ProcessStat } from "@skein/common/proc-stat";
@@ -16,16 +15,9 @@ import {
   readProcessStat,
 } from "@skein/common/system/process/process-stat";
 import { HAS_PROCFS, readPsRow } from "@skein/common/system/process/ps";
-import type { ScannedProcess } from "@skein/common/system/process/task-marks";
-import {
-  type ProcessEnvironmentCache,
-  scanTaskProcesses,
-} from "@skein/common/system/process/task-marks";
 
 /** A program that has used this much CPU time counts as working, no longer as starting. */
 export const START_CPU_MS_MAX = 500;
-/** A scan of /proc yields to the event loop after this long, so that heartbeats are not delayed. */
-const PROC_SLICE_MS = 5;
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -131,37 +123,4 @@ export function signalProcess(stat: ProcessStat, signal: SignalName): boolean {
   const now = readProcessStat(stat.pid);
   if (now === undefined || now.startTime !== stat.startTime || now.isOver) return false;
   return killProcess(stat.pid, signal);
-}
-
-/**
- * Scans /proc. All callers that ask before a pass begins share it. A pass yields to the event loop
- * regularly.
- */
-export class ProcessScanner {
-  readonly #environments: ProcessEnvironmentCache = new Map();
-  #next: Promise<readonly ScannedProcess[]> | undefined;
-  #current: Promise<unknown> = Promise.resolve();
-
-  all(): Promise<readonly ScannedProcess[]> {
-    // A pass in progress may have missed a new process, so the caller gets the next pass.
-    this.#next ??= this.#current.then(() => {
-      this.#next = undefined;
-      const pass = searchProc(this.#environments);
-      this.#current = pass;
-      return pass;
-    });
-    return this.#next;
-  }
-}
-
-async function searchProc(known: ProcessEnvironmentCache): Promise<readonly ScannedProcess[]> {
-  const found: ScannedProcess[] = [];
-  let sliceEnd = performance.now() + PROC_SLICE_MS;
-  for (const scanned of scanTaskProcesses(known)) {
-    found.push(scanned);
-    if (performance.now() < sliceEnd) continue;
-    await nextTurn();
-    sliceEnd = performance.now() + PROC_SLICE_MS;
-  }
-  return found;
 }

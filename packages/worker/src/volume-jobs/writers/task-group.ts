@@ -42,6 +42,7 @@ export async function gatherTaskProcesses(
     for (const pid of outside) {
       try {
         await writeFile(join(group.directory, "cgroup.procs"), String(pid));
+        trees.noteMove(pid);
       } catch (error) {
         cause = describeSystemError(error);
       }
