@@ -102,7 +102,7 @@ export class Launcher {
 
   constructor(options: LauncherOptions) {
     this.#options = options;
-    this.#handover = new PortHandover(options.warn);
+    this.#handover = new PortHandover(options.stateDir, options.warn);
     this.#apiLink = new ApiSocketSymlink(toSocketPath(options.file.api), () =>
       this.#managerSockets(),
     );

@@ -5,6 +5,8 @@
  */
 
 import type { ChildProcess } from "node:child_process";
+import { unlinkSync } from "node:fs";
+import { join } from "node:path";
 import * as net from "node:net";
 import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
@@ -38,9 +40,11 @@ const HOST = "127.0.0.1";
 export class PortHandover {
   readonly #ports = new Map<number, Port>();
   readonly #served = new Map<ChildProcess, ServedPorts>();
+  readonly #stateDir: string;
   readonly #warn: (line: string) => void;
 
-  constructor(warn: (line: string) => void) {
+  constructor(stateDir: string, warn: (line: string) => void) {
+    this.#stateDir = stateDir;
     this.#warn = warn;
   }
 
@@ -122,6 +126,11 @@ export class PortHandover {
   #unbind(port: number): void {
     this.#ports.get(port)?.handle?.close();
     this.#ports.delete(port);
+    try {
+      unlinkSync(join(this.#stateDir, `turns-${port}`));
+    } catch {
+      // The nodes create their shared round-robin counter only once they have the socket.
+    }
   }
 
   async #onBindError(port: number, entry: Port, error: Error): Promise<void> {

@@ -22,6 +22,7 @@ import {
   type PingMessage,
   type PongMessage,
 } from "../dataplane/shell/sockets/process-socket.ts";
+import { HandedSockets, type RawSocketHandle } from "./handed-sockets.ts";
 import { canTakeOver, PredecessorDataPlane, startSuccessorDataPlane } from "./handover.ts";
 import { type ServedDataPlane, serveDataPlane } from "./serve-data-plane.ts";
 
@@ -32,8 +33,7 @@ const NODE_DIRECTORY_POLL_MS = 1000;
 /** A new data plane takes over after this long, whatever it lacks: there may be no leader. */
 const SUCCESSOR_ROUTES_MS = 20_000;
 
-/** Keeps handed-over handles alive. Garbage collection would close descriptors that are in use. */
-const handed: unknown[] = [];
+const handed = new HandedSockets();
 
 class DataPlaneProgram {
   readonly #argument: DataPlaneArgument;
@@ -80,10 +80,10 @@ class DataPlaneProgram {
     void this.#begin();
     process.on("message", ({ publishedPort }: { publishedPort?: number }, handle: unknown) => {
       if (publishedPort === undefined) return this.#handle({ kind: "withdraw" });
-      handed.push(handle);
-      // A raw handle, which has a descriptor.
-      const { fd } = handle as { readonly fd: number };
-      this.#handle({ kind: "handed-port", publishedPort, fd });
+      // A raw handle, for which Node has no type.
+      const socket = handle as RawSocketHandle;
+      handed.keep(socket);
+      this.#handle({ kind: "handed-port", publishedPort, fd: socket.fd });
     });
   }
 

@@ -39,6 +39,7 @@ import { sampleThread } from "../watchdog/shell/thread-sample.ts";
 import type { ThreadSample } from "../watchdog/stall-detector.ts";
 import type { StallReporter } from "../watchdog/stall-reports.ts";
 import { DATA_PLANE_PROGRAM, findDataPlanePid } from "./find-data-plane.ts";
+import { HandedSockets, type RawSocketHandle } from "./handed-sockets.ts";
 import { parseRuntimeFiles } from "./runtime-files.ts";
 
 /** The longest pause before restarting a data plane that keeps exiting. */
@@ -167,12 +168,6 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   }
 }
 
-/** Node's internal socket handle, which has no published type. */
-export interface RawSocketHandle {
-  readonly fd: number;
-  close(): void;
-}
-
 export interface DataPlaneRunnerOptions {
   /** The URL of the worker's program. The data plane's programs are in the same directory. */
   readonly entry: string;
@@ -195,11 +190,7 @@ export function startDataPlane(options: DataPlaneRunnerOptions): DataPlaneRunner
   return isThread ? new DataPlaneThread(options) : new DataPlaneProcess(options);
 }
 
-/**
- * Keeps handed-over handles alive for good. The thread uses and closes their descriptors. A
- * garbage-collected handle would close the same number again, which may be another file by then.
- */
-const handed: unknown[] = [];
+const handed = new HandedSockets();
 
 /** The data plane in a thread of the worker. If it stalls, a new one gets the current state. */
 class DataPlaneThread extends DataPlaneRunner {
@@ -268,7 +259,7 @@ class DataPlaneThread extends DataPlaneRunner {
   }
 
   handOverSocket(publishedPort: number, handle: RawSocketHandle): void {
-    handed.push(handle);
+    handed.keep(handle);
     this.post({ kind: "handed-port", publishedPort, fd: handle.fd });
   }
 

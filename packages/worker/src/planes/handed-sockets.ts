@@ -1,0 +1,50 @@
+/**
+ * Keeps the handles that came with the launcher's sockets. The data plane uses and closes their
+ * descriptors. A handle that is closed or garbage-collected closes the same number again, which may
+ * be another file by then. So a handle is closed only while its number is a placeholder of ours.
+ */
+import { closeSync, openSync } from "node:fs";
+
+/** How often the handles of closed sockets are released. */
+const HANDLE_RELEASE_MS = 60_000;
+
+/** Node's internal socket handle, which has no published type. */
+export interface RawSocketHandle {
+  readonly fd: number;
+  close(): void;
+}
+
+export class HandedSockets {
+  /** By descriptor. All but the newest handle of a number belong to closed sockets. */
+  readonly #handles = new Map<number, readonly RawSocketHandle[]>();
+  #timer: NodeJS.Timeout | undefined;
+
+  keep(handle: RawSocketHandle): void {
+    this.#handles.set(handle.fd, [...(this.#handles.get(handle.fd) ?? []), handle]);
+    this.#timer ??= setInterval(() => this.releaseClosed(), HANDLE_RELEASE_MS).unref();
+  }
+
+  /** `open` returns the lowest free number, so it finds every free one up to the highest handle. */
+  releaseClosed(): void {
+    const highest = Math.max(-1, ...this.#handles.keys());
+    const placeholders: number[] = [];
+    try {
+      for (let fd = -1; fd <= highest; ) {
+        fd = openSync("/dev/null", "r");
+        const handle = this.#take(fd);
+        if (handle === undefined) placeholders.push(fd);
+        else handle.close();
+      }
+    } catch {
+      // Descriptors are short. The next call goes on.
+    }
+    for (const fd of placeholders) closeSync(fd);
+  }
+
+  #take(fd: number): RawSocketHandle | undefined {
+    const [handle, ...others] = this.#handles.get(fd) ?? [];
+    if (others.length === 0) this.#handles.delete(fd);
+    else this.#handles.set(fd, others);
+    return handle;
+  }
+}
