@@ -16,7 +16,7 @@ const SHELL = [
 const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
   "manager/bundles": ["archive-diff", "fetch-tree"],
   "manager/images": [],
-  "manager/log-copies": ["copied-lines", "limits", "retention"],
+  "manager/log-copies": ["copied-lines", "limits", "retention", "service-ids"],
   "manager/trust": ["deny-list", "known-root", "peer-standing", "verify-token"],
   "worker/api": [],
   "worker/builder": ["copy-plan", "run-plan", "stage-order"],

@@ -508,7 +508,7 @@ describe("a local cluster", function () {
     }
   });
 
-  it("merges the access logs of the nodes by time", async () => {
+  it("merges the access logs of the nodes by time, and hides them from a successor", async () => {
     const port = await findFreePort();
     const flags = ["-p", `${port}:3000`, "--label", "skein.http.access-log=json"];
     const program = ["--", "node", join(ROOT, "examples/hello/server.js")];
@@ -525,6 +525,10 @@ describe("a local cluster", function () {
       await until(1000, "the clock moves", async () => Date.now() > servedAt || undefined);
     }
     await shows(/visit-0[^]*visit-1[^]*visit-2[^]*visit-3/, ["logs", "--access", "visited"]);
+    await remove("visited");
+
+    await done(["run", "--name", "visited", "-d", "--", "sleep", "1000"]);
+    expect(await done(["logs", "--access", "visited"])).to.not.include("visit-");
     await remove("visited");
   });
 

@@ -22,6 +22,10 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { fromNodeSchema, toNodeSchema } from "@skein/common/wire/dispatch-messages";
 import { gossipMessageSchema } from "@skein/common/wire/gossip-messages";
 import { identityAnswerSchema } from "@skein/common/wire/identity-messages";
+import {
+  serviceIdRequestSchema,
+  serviceIdResponseSchema,
+} from "@skein/common/wire/service-id-messages";
 import { logCopyResponseSchema, logCopySchema } from "@skein/common/wire/log-copy-messages";
 import {
   logCreditSchema,
@@ -154,6 +158,8 @@ export const TARGETS: readonly Target[] = [
   message("/logs, answer", logMessageSchema),
   message("/log-copies", logCopySchema),
   message("/log-copies, answer", logCopyResponseSchema),
+  message("/service-ids", serviceIdRequestSchema),
+  message("/service-ids, answer", serviceIdResponseSchema),
   json("/ca/join", joinRequestSchema),
   json("/ca/renew", renewRequestSchema),
   json("/ca/dial-back", dialBackRequestSchema),

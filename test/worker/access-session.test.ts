@@ -63,6 +63,22 @@ describe("a request for an access log", () => {
     expect(none.lines).to.deep.equal(["(end)"]);
   });
 
+  const owners = [
+    ["its own log", "id1", { accessId: "id1" }, ["a", "(end)"]],
+    ["nothing of a removed service with its name", "id0", { accessId: "id1" }, ["(end)"]],
+    ["a log without an owner", undefined, { accessId: "id1" }, ["a", "(end)"]],
+    ["the log with its name, through a manager of 0.16.0", "id1", {}, ["a", "(end)"]],
+  ] as const;
+  for (const [name, owner, fields, expected] of owners) {
+    it(`gives a service ${name}`, async () => {
+      writeFileSync(path, "a\n");
+      if (owner !== undefined) writeFileSync(join(directory, "access", "web.id"), owner);
+      const { lines, until } = request(fields);
+      await until(expected.length);
+      expect(lines).to.deep.equal(expected);
+    });
+  }
+
   it("follows what is added, into the next file too", async () => {
     writeFileSync(path, "one\n");
     const { lines, until, session } = request({ follow: true });

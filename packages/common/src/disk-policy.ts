@@ -77,6 +77,8 @@ export const EVICTION_ORDER = [
   "images",
   /** Without it, the next build starts from nothing. */
   "recent-build-cache",
+  /** Those of removed services. They cannot be made again, but would expire anyway. */
+  "access-logs",
 ] as const;
 export type EvictionKind = (typeof EVICTION_ORDER)[number];
 
@@ -141,6 +143,8 @@ export function findEvictionNeed(
     case "recent-build-cache":
       // These are missed more, so they go only to avoid the warning.
       return findNeed(getFloor(space, "optional"));
+    case "access-logs":
+      return findRecoveryNeed(space);
   }
 }
 

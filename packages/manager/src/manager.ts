@@ -51,6 +51,7 @@ import { WriteLatency } from "./replication/write-latency.ts";
 import type { Command } from "./store/command.ts";
 import type { Store } from "./store/store.ts";
 import type { ClusterView } from "./store/view.ts";
+import { createServiceIdResponder } from "./log-copies/service-ids.ts";
 import { createWithdrawalResponder } from "./withdrawals/responder.ts";
 
 export class Manager {
@@ -196,6 +197,7 @@ export class Manager {
         "/split-brain": this.#splitBrain.accept,
         "/dispatch": dispatch,
         "/withdrawals": createWithdrawalResponder({ ...this.#deps, view: this.view, isLeader }),
+        "/service-ids": createServiceIdResponder(this),
         "/ping": this.search.withHints(() => createNoopLinkReceiver),
         ...extraPaths,
       },

@@ -107,6 +107,8 @@ export const HTTP_FIELDS_MAX = 1000;
 export const HTTP_REPLAY_BYTES_MAX = 64 * 1024;
 /** Size at which a service's access log on a node is rotated. One older file is kept. */
 export const ACCESS_FILE_BYTES_MAX = 16 * 1024 * 1024;
+/** How long a node keeps an access log after it has learned that the service was removed. */
+export const ACCESS_LOG_RETENTION_MS = 7 * 24 * 60 * 60_000;
 
 // Local restarts
 /** A node without a session restarts its tasks after this long. An election takes less. */

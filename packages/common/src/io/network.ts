@@ -83,6 +83,7 @@ export type LinkPath =
   | "/calls"
   | "/logs"
   | "/log-copies"
+  | "/service-ids"
   | "/node"
   | "/stream"
   | "/ping"

@@ -23,6 +23,7 @@ const NEEDS_MANAGER: Readonly<Record<LinkPath, boolean | ((query: Query) => bool
   "/dispatch": false,
   "/withdrawals": false,
   "/log-copies": false,
+  "/service-ids": false,
   "/stream": false,
   "/ping": false,
   "/identity": false,

@@ -22,6 +22,8 @@ export const logRequestSchema = v.object({
   until: v.exactOptional(count),
   /** Name of a service: the access log of this node for it, instead of the output of tasks. */
   access: v.exactOptional(shortText),
+  /** The ID of that service. Managers of 0.16.0 send none, and get whichever log has the name. */
+  accessId: v.exactOptional(shortText),
   /** Also reports output that was trimmed before the request, if the request covers it. */
   reportsTrimmed: v.exactOptional(flag),
   /** The worker pauses while this much (`logMessageCost`) has no credit. Absent: no limit. */

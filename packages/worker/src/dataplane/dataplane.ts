@@ -6,6 +6,7 @@
  * Parts: balancer.ts (choice of task), connections.ts (clients), published-ports.ts (listening
  * sockets), probe.ts (rotation), drain-monitor.ts (open requests). Each has its own invariants.
  */
+import { indexServiceIds } from "./http/access-log.ts";
 import { must, unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId, TaskId } from "@skein/common/ids";
@@ -137,6 +138,8 @@ export interface ServingPlan {
   /** Host-mode ports that pass bytes untouched. Their tasks should see the client's address. */
   readonly transparent: Readonly<Record<Transport, ReadonlySet<number>>>;
   readonly services: ReadonlyMap<string, IngressOptions>;
+  /** The ID of each service in the table, by name. */
+  readonly serviceIds: ReadonlyMap<string, string>;
   /** The services that have a task in rotation. */
   readonly running: ReadonlySet<string>;
   /** The services of which two versions serve. */
@@ -510,6 +513,7 @@ function buildServingPlan(
     gated,
     transparent,
     services,
+    serviceIds: indexServiceIds(table),
     running,
     mixed,
     tasks,

@@ -18,10 +18,12 @@ import {
   LOG_TAIL_LINES_MAX,
 } from "../limits.ts";
 import { findLastLines } from "./last-lines.ts";
-import { accessLogPath } from "./log-files.ts";
+import { accessLogPath, accessOwnerPath } from "./log-files.ts";
 import type { LogReader, LogSessionDeps } from "./log-session.ts";
 
 const NEWLINE = 10;
+/** More than any service's ID. */
+const OWNER_READ_BYTES = 256;
 const PLACEHOLDER_TASK = taskId("access");
 
 export class AccessLogSession {
@@ -70,15 +72,32 @@ export class AccessLogSession {
     this.#pump();
   }
 
-  /** The file is missing until this node has served a request for the service. */
+  /** The file is missing, or a removed service's, until this node has served a request. */
   #open(then: (file: DiskFile) => void, path = this.#path): void {
-    this.#deps.disk.open(path, "read", (error, file) => {
-      if (error !== undefined) return this.#end(() => this.#open(then));
-      if (this.#closed) return file.close(() => undefined);
-      this.#file = file;
-      this.#at = 0;
-      this.#checkedSize = undefined;
-      then(file);
+    const retry = (): void => this.#end(() => this.#open(then));
+    this.#checkOwner((isOwn) => {
+      if (!isOwn) return retry();
+      this.#deps.disk.open(path, "read", (error, file) => {
+        if (error !== undefined) return retry();
+        if (this.#closed) return file.close(() => undefined);
+        this.#file = file;
+        this.#at = 0;
+        this.#checkedSize = undefined;
+        then(file);
+      });
+    });
+  }
+
+  /** A log without an owner belongs to the service that has its name (shell/access-files.ts). */
+  #checkOwner(then: (isOwn: boolean) => void): void {
+    const { access = "", accessId } = this.#request;
+    if (accessId === undefined) return then(true);
+    this.#deps.disk.open(accessOwnerPath(access), "read", (error, file) => {
+      if (error !== undefined) return then(error.code === "not-found");
+      file.read(0, OWNER_READ_BYTES, (failed, bytes) => {
+        file.close(() => undefined);
+        then(failed === undefined && ["", accessId].includes(new TextDecoder().decode(bytes)));
+      });
     });
   }
 

@@ -21,9 +21,19 @@ export function logTimestampsPath(task: TaskId, stream: OutputStreamName): strin
 /** Access logs of published services, in the node's state directory. */
 export const ACCESS_LOG_DIRECTORY = "access";
 
-/** Valid service names are unchanged. Any other name is sanitised to stay in the directory. */
+/** The newest file of the log that has this service's name (shell/access-files.ts). */
 export function accessLogPath(service: string): string {
-  return `${ACCESS_LOG_DIRECTORY}/${service.replaceAll(/[^\w.-]/g, "_").replace(/^\.+/, "_")}.log`;
+  return `${ACCESS_LOG_DIRECTORY}/${toFileName(service)}.log`;
+}
+
+/** The file with the ID of the service that this log belongs to. */
+export function accessOwnerPath(service: string): string {
+  return `${ACCESS_LOG_DIRECTORY}/${toFileName(service)}.id`;
+}
+
+/** Valid service names are unchanged. Any other name is sanitised to stay in the directory. */
+export function toFileName(name: string): string {
+  return name.replaceAll(/[^\w.-]/g, "_").replace(/^\.+/, "_");
 }
 
 export function logStreamKey(task: TaskId, stream: OutputStreamName): string {

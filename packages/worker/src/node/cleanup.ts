@@ -17,7 +17,7 @@ export function startCleanup(
   { clock, log }: NodeContext,
   { bundles, images, builder, fetcher }: Content,
   { anonymousCopies, endedLayers }: TaskRuntime,
-  worker: Worker,
+  { worker, accessLogs }: { readonly worker: Worker; readonly accessLogs: EvictionSource },
 ): () => void {
   let tasks = () => worker.tasks();
   const live = () => tasks().filter(isLive);
@@ -39,6 +39,7 @@ export function startCleanup(
       evict: ({ remove }) => bundles.sweep(withHeld(kept()), EVICTION_GRACE_MS, remove),
     },
     ...builder.listEvictionSources(),
+    accessLogs,
   ];
   const data = [
     endedLayers.toDataSource(

@@ -10,7 +10,10 @@ import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import { toDialAddress } from "@skein/common/relay/own-address";
 import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
-import { type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
+import { readSettledWall } from "@skein/common/system/system-clock";
+import { AccessLogSweeper } from "../logs/shell/access-sweeper.ts";
+import { fetchServiceIds } from "../logs/shell/service-ids.ts";
+import { ACCESS_LOG_DIRECTORY, type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
 import type { LogShipperTask } from "../logs/shell/log-replica.ts";
 import { LogShipper } from "../logs/shell/log-shipper.ts";
 import { LogTrimmer, type LogTrimmerTask } from "../logs/shell/log-trimmer.ts";
@@ -65,6 +68,23 @@ export function startLogMaintenance(
     forwarder.close();
     handover.close();
   };
+}
+
+export function startAccessLogSweeper(
+  { stateDir, own, clock, log }: NodeContext,
+  network: Pick<Network, "dial">,
+  worker: Worker,
+): AccessLogSweeper {
+  const managers = () => worker.info().managers.map((at) => toDialAddress(own, at));
+  const sweeper = new AccessLogSweeper({
+    directory: join(stateDir, ACCESS_LOG_DIRECTORY),
+    clock,
+    settledWall: readSettledWall,
+    log,
+    fetchIds: (names) => fetchServiceIds({ network, clock, managers }, names),
+  });
+  sweeper.start();
+  return sweeper;
 }
 
 /** With the log driver "none", no output is copied to managers. */

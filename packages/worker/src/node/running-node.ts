@@ -18,7 +18,7 @@ import { watchExpiry } from "./expired-node.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import type { HostWatcher } from "./host-watcher.ts";
 import { announceReady } from "./launcher-channel.ts";
-import { startLogMaintenance } from "./log-jobs.ts";
+import { startAccessLogSweeper, startLogMaintenance } from "./log-jobs.ts";
 import { waitUntilConnected } from "./membership.ts";
 import type { Peers, Planes } from "./networking.ts";
 import type { WorkerApiListener } from "./node-api.ts";
@@ -95,7 +95,9 @@ export async function startNode(
   if (!config.local) machine.recordInterface();
   void node.exits.started().then(() => worker.openSession());
   closers.push(startLogMaintenance(context, peers.reach.network, worker));
-  closers.push(startCleanup(context, content, runtime, worker));
+  const accessLogs = startAccessLogSweeper(context, peers.reach.network, worker);
+  closers.push(() => accessLogs.close());
+  closers.push(startCleanup(context, content, runtime, { worker, accessLogs }));
   if (pending !== undefined) {
     if (!status.isRemoved) await waitUntilConnected(worker, stateDir);
     if (pending.isNew) await copyLocalImagesToCluster(stateDir, config, log);

@@ -2,6 +2,7 @@
  * Formats one log line per request: JSON, or NCSA's combined format followed by the upstream task
  * and the duration. Client input is escaped so that it cannot forge a line.
  */
+import type { ServiceRoute } from "@skein/common/model/routes";
 import type { HeaderField } from "./http-fields.ts";
 
 /** A longer target, host or header is cut, so that a few requests cannot fill the log. */
@@ -28,6 +29,18 @@ export interface AccessLogRecord {
   readonly durationMs: number;
   /** How many further tasks were tried after the first. */
   readonly retries: number;
+}
+
+/**
+ * The ID of the service that each name's log belongs to. A row of ports or of a host-mode task has
+ * a suffix after the ID. Such a task may outlive its service, so any other row goes first.
+ */
+export function indexServiceIds(table: readonly ServiceRoute[]): ReadonlyMap<string, string> {
+  const ids = new Map<string, string>();
+  for (const { name, serviceId, hostMode } of table) {
+    if (hostMode !== true || !ids.has(name)) ids.set(name, serviceId.replace(/\..*/, ""));
+  }
+  return ids;
 }
 
 export function formatCombinedLogLine(record: AccessLogRecord): string {

@@ -74,6 +74,7 @@ export class Ingress {
     gated: new Map(),
     transparent: { tcp: new Set(), udp: new Set() },
     services: new Map(),
+    serviceIds: new Map(),
     running: new Set(),
     mixed: new Set(),
     tasks: new Set(),
@@ -323,6 +324,7 @@ export class Ingress {
     if (format === "off" || service === "") return;
     this.#deps.accessLogs.write(
       service,
+      this.#plan.serviceIds.get(service),
       format === "json" ? formatJsonLogLine(record) : formatCombinedLogLine(record),
     );
   }

@@ -40,6 +40,7 @@ export async function streamAccessLog(
     stdout: true,
     stderr: false,
     access: service.name,
+    accessId: service.id,
     ...last,
   };
   const nodes = backend.view.nodes.list();

@@ -1,7 +1,8 @@
 /**
  * Writes this node's access logs, one file per service: `<directory>/<service>.log`, rotated to
  * `.1` when full. Lines are written in batches. If the disk is slow, lines are dropped and counted;
- * requests are never delayed.
+ * requests are never delayed. A log that another service has left under the name is set aside
+ * first (logs/shell/access-files.ts).
  */
 import { appendFile, mkdir, rename, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -9,6 +10,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import { ACCESS_FILE_BYTES_MAX } from "../../../limits.ts";
 import { accessLogPath } from "../../../logs/log-files.ts";
+import { claimAccessLog } from "../../../logs/shell/access-files.ts";
 
 /** Bytes of access log that wait for the disk. Further lines are dropped and counted. */
 const ACCESS_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
@@ -16,9 +18,12 @@ const ACCESS_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const ACCESS_WRITE_MS = 200;
 /** Access log lines are collected in chunks of this size. */
 const ACCESS_CHUNK_BYTES = 64 * 1024;
+/** How long a file's size and owner are trusted. Another process may move or delete the file. */
+const ACCESS_RECHECK_MS = 10_000;
 
 export interface AccessLogs {
-  write(service: string, line: string): void;
+  /** `id` is undefined if the service has left the routes. The log then keeps its owner. */
+  write(service: string, id: string | undefined, line: string): void;
   close(): void;
 }
 
@@ -34,12 +39,18 @@ export function openAccessLogs(deps: AccessLogDeps): AccessLogs {
 
 /** Lines are queued as bytes. Long-lived strings would burden the garbage collector. */
 interface Queue {
+  readonly service: string;
+  readonly id: string | undefined;
   /** Full buffers. `last` is the one being filled. */
-  chunks: Buffer[];
+  readonly chunks: Buffer[];
   last: Buffer | undefined;
   used: number;
-  /** The file's size in bytes. Undefined before the first write. */
-  size: number | undefined;
+}
+
+/** What the last write left under a service's name. */
+interface KnownFile {
+  readonly id: string | undefined;
+  size: number;
 }
 
 /** The most UTF-8 bytes per UTF-16 code unit. */
@@ -47,7 +58,10 @@ const UTF8_BYTES_MAX = 3;
 
 class AccessFiles implements AccessLogs {
   readonly #deps: AccessLogDeps;
-  readonly #queues = new Map<string, Queue>();
+  /** By the service's ID, or else its name. A queue lasts until it is written. */
+  #queues = new Map<string, Queue>();
+  readonly #files = new Map<string, KnownFile>();
+  #recheckAt = 0;
   #queued = 0;
   #timer: NodeJS.Timeout | undefined;
   #writing = false;
@@ -57,14 +71,14 @@ class AccessFiles implements AccessLogs {
     this.#deps = deps;
   }
 
-  write(service: string, line: string): void {
+  write(service: string, id: string | undefined, line: string): void {
     if (this.#queued + line.length > ACCESS_QUEUE_BYTES_MAX) {
       return this.#deps.metrics.count("skein_access_log_dropped_total", 1, { service });
     }
-    let queue = this.#queues.get(service);
+    let queue = this.#queues.get(id ?? service);
     if (queue === undefined) {
-      queue = { chunks: [], last: undefined, used: 0, size: undefined };
-      this.#queues.set(service, queue);
+      queue = { service, id, chunks: [], last: undefined, used: 0 };
+      this.#queues.set(id ?? service, queue);
     }
     this.#queued += put(queue, line);
     this.#timer ??= setTimeout(() => void this.#flush(), ACCESS_WRITE_MS).unref();
@@ -79,30 +93,40 @@ class AccessFiles implements AccessLogs {
     this.#timer = undefined;
     if (this.#writing) return;
     this.#writing = true;
-    for (const [service, queue] of this.#queues) {
-      const bytes = takeAll(queue);
-      if (bytes.length > 0) await this.#append(service, queue, bytes);
+    if (performance.now() >= this.#recheckAt) {
+      this.#files.clear();
+      this.#recheckAt = performance.now() + ACCESS_RECHECK_MS;
+    }
+    const queues = this.#queues;
+    this.#queues = new Map();
+    for (const queue of queues.values()) {
+      const bytes = joinChunks(queue);
+      await this.#append(queue, bytes);
       this.#queued -= bytes.length;
     }
     this.#writing = false;
     if (this.#queued > 0) this.#timer ??= setTimeout(() => void this.#flush(), ACCESS_WRITE_MS);
   }
 
-  async #append(service: string, queue: Queue, bytes: Buffer): Promise<void> {
+  async #append({ service, id }: Queue, bytes: Buffer): Promise<void> {
     const { directory, metrics, log } = this.#deps;
     const path = join(directory, basename(accessLogPath(service)));
     try {
-      if (queue.size === undefined) {
+      let file = this.#files.get(service);
+      if (file === undefined || file.id !== id) {
         await mkdir(directory, { recursive: true, mode: 0o700 });
-        queue.size = (await stat(path).catch(() => undefined))?.size ?? 0;
+        if (id !== undefined) await claimAccessLog(directory, service, id);
+        file = { id, size: (await stat(path).catch(() => undefined))?.size ?? 0 };
+        this.#files.set(service, file);
       }
-      if (queue.size > ACCESS_FILE_BYTES_MAX) {
+      if (file.size > ACCESS_FILE_BYTES_MAX) {
         await rename(path, `${path}.1`);
-        queue.size = 0;
+        file.size = 0;
       }
       await appendFile(path, bytes, { mode: 0o600 });
-      queue.size += bytes.length;
+      file.size += bytes.length;
     } catch (error) {
+      this.#files.delete(service);
       metrics.count("skein_access_log_dropped_total", 1, { service });
       if (!this.#hasWarned) log.write("warn", "cannot write an access log", { path, error });
       this.#hasWarned = true;
@@ -122,9 +146,6 @@ function put(queue: Queue, line: string): number {
   return written;
 }
 
-function takeAll(queue: Queue): Buffer {
-  const { chunks, last, used } = queue;
-  queue.chunks = [];
-  queue.last = undefined;
+function joinChunks({ chunks, last, used }: Queue): Buffer {
   return Buffer.concat(last === undefined ? chunks : [...chunks, last.subarray(0, used)]);
 }
