@@ -22,10 +22,6 @@ import { decode, encode } from "@skein/common/wire/codec";
 import { fromNodeSchema, toNodeSchema } from "@skein/common/wire/dispatch-messages";
 import { gossipMessageSchema } from "@skein/common/wire/gossip-messages";
 import { identityAnswerSchema } from "@skein/common/wire/identity-messages";
-import {
-  serviceIdRequestSchema,
-  serviceIdResponseSchema,
-} from "@skein/common/wire/service-id-messages";
 import { logCopyResponseSchema, logCopySchema } from "@skein/common/wire/log-copy-messages";
 import {
   logCreditSchema,
@@ -37,6 +33,10 @@ import {
   relayJoinedSchema,
   toRelayClientSchema,
 } from "@skein/common/wire/relay-messages";
+import {
+  serviceIdRequestSchema,
+  serviceIdResponseSchema,
+} from "@skein/common/wire/service-id-messages";
 import {
   withdrawalRequestSchema,
   withdrawalResponseSchema,

@@ -257,7 +257,7 @@ describe("the process engine", function () {
       expect(listProcesses(task.taskId)).to.deep.equal([]);
     });
 
-    /** Runs `script` outside a task, and stops the task after a scan and the script's second step. */
+    /** Runs `script` outside a task. The task stops after a scan and the script's second step. */
     async function stopBeside(script: (task: string) => string): Promise<ChildProcess> {
       const task = shell("sleep 1000");
       await bench.started(task);

@@ -19,6 +19,7 @@ import { computeBaseSlackMs } from "@skein/raft/slack";
 import { LeaderRuntime } from "./leader/leader-runtime.ts";
 import { RaftMembership } from "./leader/membership.ts";
 import type { TableEncoderDeps } from "./leader/table-encoder.ts";
+import { createServiceIdResponder } from "./log-copies/service-ids.ts";
 import { Batcher } from "./replication/batcher.ts";
 import type { ManagerDeps, ManagerStatus } from "./replication/dependencies.ts";
 import { DiskHealthMonitor, fastestPeerMs } from "./replication/disk-watch.ts";
@@ -51,7 +52,6 @@ import { WriteLatency } from "./replication/write-latency.ts";
 import type { Command } from "./store/command.ts";
 import type { Store } from "./store/store.ts";
 import type { ClusterView } from "./store/view.ts";
-import { createServiceIdResponder } from "./log-copies/service-ids.ts";
 import { createWithdrawalResponder } from "./withdrawals/responder.ts";
 
 export class Manager {

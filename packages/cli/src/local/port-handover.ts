@@ -6,9 +6,9 @@
 
 import type { ChildProcess } from "node:child_process";
 import { unlinkSync } from "node:fs";
-import { join } from "node:path";
 import * as net from "node:net";
 import { constants } from "node:os";
+import { join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { formatHostPrefix } from "@skein/common/model/port-address";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";

@@ -6,7 +6,7 @@
  * Parts: balancer.ts (choice of task), connections.ts (clients), published-ports.ts (listening
  * sockets), probe.ts (rotation), drain-monitor.ts (open requests). Each has its own invariants.
  */
-import { indexServiceIds } from "./http/access-log.ts";
+
 import { must, unreachable } from "@skein/common/assert";
 import type { Machine, Wake } from "@skein/common/host/machine";
 import type { NodeId, TaskId } from "@skein/common/ids";
@@ -22,6 +22,7 @@ import {
   ProxyConnections,
 } from "./connections.ts";
 import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-monitor.ts";
+import { indexServiceIds } from "./http/access-log.ts";
 import { indexDomainRules, type PortRules } from "./http/domain-response.ts";
 import { indexLoopbackAddresses } from "./loopback-ports.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";

@@ -8,15 +8,15 @@ import type { TaskId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
 import { getLogRetentionBytes } from "@skein/common/model/log-options";
 import { toDialAddress } from "@skein/common/relay/own-address";
+import { readSettledWall } from "@skein/common/system/system-clock";
 import type { AgentTask } from "../agent/task.ts";
 import type { Worker } from "../agent/worker.ts";
-import { readSettledWall } from "@skein/common/system/system-clock";
-import { AccessLogSweeper } from "../logs/shell/access-sweeper.ts";
-import { fetchServiceIds } from "../logs/shell/service-ids.ts";
 import { ACCESS_LOG_DIRECTORY, type OutputStreamName, TASKS_DIRECTORY } from "../logs/log-files.ts";
+import { AccessLogSweeper } from "../logs/shell/access-sweeper.ts";
 import type { LogShipperTask } from "../logs/shell/log-replica.ts";
 import { LogShipper } from "../logs/shell/log-shipper.ts";
 import { LogTrimmer, type LogTrimmerTask } from "../logs/shell/log-trimmer.ts";
+import { fetchServiceIds } from "../logs/shell/service-ids.ts";
 import { SyslogForwarder } from "../logs/shell/syslog-forwarder.ts";
 import type { NodeContext } from "./context.ts";
 

@@ -17,11 +17,12 @@ export interface RawSocketHandle {
 export class HandedSockets {
   /** By descriptor. All but the newest handle of a number belong to closed sockets. */
   readonly #handles = new Map<number, readonly RawSocketHandle[]>();
-  #timer: NodeJS.Timeout | undefined;
+  #hasTimer = false;
 
   keep(handle: RawSocketHandle): void {
     this.#handles.set(handle.fd, [...(this.#handles.get(handle.fd) ?? []), handle]);
-    this.#timer ??= setInterval(() => this.releaseClosed(), HANDLE_RELEASE_MS).unref();
+    if (!this.#hasTimer) setInterval(() => this.releaseClosed(), HANDLE_RELEASE_MS).unref();
+    this.#hasTimer = true;
   }
 
   /** `open` returns the lowest free number, so it finds every free one up to the highest handle. */
