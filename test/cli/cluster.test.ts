@@ -469,6 +469,15 @@ describe("a local cluster", function () {
     ]);
   });
 
+  it("searches a long tail, and lines that are not ASCII", async () => {
+    const script = "seq 150000; printf 'caf\\303\\251 7\\r\\n'; exec sleep 600";
+    await done(["run", "-d", "--name", "long", "--", "sh", "-c", script]);
+    await shows(/^long\.1@\S+ \| café 7\n$/, ["logs", "-i", "--grep", "É 7$", "long"]);
+    const found = await done(["logs", "--raw", "-n", "110001", "--grep", "^\\d*0000$", "long"]);
+    expect(lines(found)).to.deep.equal(Array.from({ length: 11 }, (_, at) => `${at + 5}0000`));
+    await remove("long");
+  });
+
   it("follows logs until their task, or their service, has gone", async () => {
     const end = ["--restart-condition", "none"];
     await done(["run", "-d", "--name", "once", ...end, "--", "sh", "-c", "echo one; sleep 1"]);

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import http from "node:http";
 import { textAt } from "@skein/cli/api/json-path";
-import { readLogLines } from "@skein/cli/api/log-frames";
+import { readLogLineBatches } from "@skein/cli/api/log-frames";
 import { LOG_OPEN_TIMEOUT_MS } from "@skein/manager/api/shell/logs/worker-logs";
 import { expect } from "chai";
 import { LocalCluster, type LocalClusterNode } from "../support/local-cluster.ts";
@@ -59,9 +59,11 @@ function open(node: LocalClusterNode, path: string): Promise<IncomingMessage> {
 /** Counts the lines up to the first that is missing. */
 async function linesInOrder(response: IncomingMessage): Promise<number> {
   let count = 0;
-  for await (const { text } of readLogLines(response)) {
-    if (Number(text) !== count + 1) break;
-    count += 1;
+  for await (const lines of readLogLineBatches(response)) {
+    for (const { text } of lines) {
+      if (Number(text) !== count + 1) return count;
+      count += 1;
+    }
     if (count === LINES) break;
   }
   return count;

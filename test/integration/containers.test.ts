@@ -243,6 +243,30 @@ describe("containers", () => {
     );
   });
 
+  it("asks each node once for the logs of a stack, and names the tasks", async () => {
+    const names = Array.from({ length: 70 }, (_, at) => `many_${at}`);
+    const Labels = { "com.docker.stack.namespace": "many" };
+    const TaskTemplate = { ContainerSpec: { Image: "host", Args: ["sleep", "9"] } };
+    for (const Name of names) {
+      await requestApi(socket, "POST /services/create", { body: { Name, Labels, TaskTemplate } });
+    }
+    const { view } = cluster.store;
+    await until(
+      10_000,
+      "all tasks are placed",
+      () => view.tasks.list().filter(({ nodeId }) => nodeId).length > 70,
+    );
+    const { lines } = cluster;
+    cluster.lines = () => [["stdout", "up\n"]];
+    cluster.logDials.length = 0;
+    const { bytes } = await requestApi(socket, "GET /skein/v1/logs?names=many");
+    cluster.lines = lines;
+    for (const name of names) await requestApi(socket, `DELETE /services/${name}`);
+    const shown = [...bytes.toString().matchAll(/"name":"(\w+)\.1@\w[^\n]*\nup\n/g)];
+    expect(shown.map(([, name]) => name)).to.have.members(names);
+    expect(cluster.logDials).to.deep.equal([...new Set(cluster.logDials)]);
+  });
+
   it("shows the managers' copy of a lost node's logs, and says what is missing", async () => {
     const dial = cluster.dialNode;
     cluster.dialNode = () => ({ ok: false, error: "connection refused" });

@@ -168,7 +168,7 @@ describe("the API over TCP", function () {
         const now = Date.now();
         const query =
           {
-            logs: "?stdout=1&details=1",
+            logs: path.startsWith("/skein/") ? "?names=web" : "?stdout=1&details=1",
             stats: "?stream=0",
             events: `?since=1&until=${now / 1000}`,
           }[path.split("/").at(-1) ?? ""] ?? (path.includes("/at/") ? `?time=${now}` : "");

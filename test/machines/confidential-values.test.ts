@@ -348,6 +348,7 @@ describe("confidential values", function () {
 });
 
 function chooseQuery(path: string): string {
+  if (path === "/skein/v1/logs") return "?names=shop";
   if (path.endsWith("/logs")) return "?stdout=1&details=1";
   if (path.endsWith("/stats")) return "?stream=0";
   if (path === "/events") return `?since=1&until=${Date.now() / 1000}`;
@@ -398,6 +399,7 @@ const EVIDENCE: Readonly<Record<string, readonly string[]>> = {
   "GET /skein/v1/explain/{name}": ["shop_db"],
   "GET /skein/v1/history/{id}": ['Args","before":"","after":""'],
   "GET /skein/v1/services/{id}/deleted-tasks": OK,
+  "GET /skein/v1/logs": ["started"],
   "GET /skein/v1/timeline": ["refused ********"],
   "GET /skein/v1/at/{id}": SPEC,
   "GET /skein/v1/nodes/{id}/drain": OK,

@@ -309,6 +309,16 @@ class MixedCluster {
         });
       }
     }
+    // Old and new command lines search the same lines, through old and new managers.
+    const ids = tasks.map(({ ID }) => ID);
+    for (const manager of this.managers) {
+      const { text } = await manager.skein("logs", "-i", "--grep", "^SECRET|none", ...ids);
+      expect(text).to.match(new RegExp(`^(updated\\.\\d@\\S+ +\\| secret hush\\n){${REPLICAS}}$`));
+      expect(await manager.skein("logs", "--grep", "none", "updated")).to.eql({
+        code: 0,
+        text: "",
+      });
+    }
   }
 
   /**

@@ -72,6 +72,8 @@ export class FakeCluster {
   });
   /** Returns a task's log lines, each as stream and text. */
   lines: (task: Task) => readonly (readonly ["stdout" | "stderr", string])[] = () => [];
+  /** The node of each link that was opened for logs. */
+  readonly logDials: string[] = [];
   /** Nodes that refuse log requests. */
   readonly silentNodes = new Set<string>();
   /** Connects to a node's container API. Fails unless a test replaces it. */
@@ -327,6 +329,7 @@ export class FakeCluster {
   }
 
   #dialLogs(node: string, near: LinkReceiver): { cancel(): void } {
+    this.logDials.push(node);
     let far: Link | undefined;
     const link = new FakeLink(
       near,

@@ -3,13 +3,25 @@
  */
 
 import { must } from "@skein/common/assert";
-import { type TaskId, taskId } from "@skein/common/ids";
+import { clusterId, nodeId, type TaskId, taskId } from "@skein/common/ids";
 import type { DiskFile } from "@skein/common/io/disk";
+import type { LineMatcher } from "@skein/common/io/line-matcher";
 import { silentLog } from "@skein/common/io/log";
-import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
+import { noMetrics } from "@skein/common/io/metrics";
+import { fail, ok } from "@skein/common/result";
+import { decode, encode } from "@skein/common/wire/codec";
+import { splitLogBlock } from "@skein/common/wire/log-blocks";
+import {
+  type LogMessage,
+  type LogRequest,
+  type LogResponse,
+  logMessageSchema,
+} from "@skein/common/wire/log-messages";
 import { LOG_MARKS_MAX, LogTimeIndex } from "@skein/common/wire/log-time-index";
 import { LOG_QUEUE_BYTES_MAX } from "@skein/worker/limits";
+import { LOG_PROGRESS_MS } from "@skein/worker/logs/block-sender";
 import { LOG_LINE_BYTES_MAX } from "@skein/worker/logs/line-splitter";
+import { LogServer } from "@skein/worker/logs/log-server";
 import { LogSession } from "@skein/worker/logs/log-session";
 import { LogTailer } from "@skein/worker/logs/log-tailer";
 import { expect } from "chai";
@@ -235,6 +247,35 @@ describe("logs of a task", () => {
     ]);
   });
 
+  it("with tail are not cut, however many there are", () => {
+    bench.begin(T1);
+    bench.write(T1, "stdout", "\n".repeat(120_000));
+    bench.end(T1);
+    expect(bench.lines({ tail: 110_000 })).to.have.length(110_000 + 1);
+  });
+
+  it("until a time are read no further", () => {
+    bench.begin(T1);
+    bench.write(T1, "stdout", "early\n");
+    bench.wait(1000);
+    bench.write(T1, "stdout", "late\n".repeat(400_000));
+    bench.end(T1);
+    const until = bench.clock.wall() - 500;
+    const open = bench.disk.open.bind(bench.disk);
+    let readBytes = 0;
+    bench.disk.open = (path, mode, done) =>
+      open(path, mode, (error, file) => {
+        const read = file.read.bind(file);
+        file.read = (position, length, then) => {
+          readBytes += length;
+          read(position, length, then);
+        };
+        done(error, file);
+      });
+    expect(bench.lines({ until })).to.deep.equal(["t1 stdout early", "end"]);
+    expect(readBytes).to.be.within(6, 100_000);
+  });
+
   it("since and until a time are those written between", () => {
     bench.begin(T1);
     for (let second = 1; second <= 5; second += 1) {
@@ -399,6 +440,20 @@ describe("logs of a task", () => {
       expect(reader.messages[1]).to.include({ offset: 4097 }).and.not.have.property("notice");
     });
 
+    it("leave a mark where tail or since reach into them", () => {
+      bench.begin(T1);
+      bench.write(T1, "stdout", "\0".repeat(4096));
+      bench.wait(1000);
+      const since = bench.clock.wall();
+      bench.write(T1, "stdout", `${"\0".repeat(8192)}\nkept\n`);
+      bench.end(T1);
+      const read = (options: Partial<LogRequest>) =>
+        bench.lines({ reportsTrimmed: true, ...options }).slice(0, -1);
+      expect(read({ tail: 1 })).to.deep.equal(["t1 stdout kept"]);
+      expect(read({ tail: 2 })).to.deep.equal([gap(12_288), "t1 stdout kept"]);
+      expect(read({ since })).to.deep.equal([gap(8193), "t1 stdout kept"]);
+    });
+
     for (const [first, holeBytes] of [
       ["one\n", 50 * 4096],
       ["one\n", 4096],
@@ -475,6 +530,168 @@ describe("logs of a task", () => {
       }),
       { numRuns: 100 },
     );
+  });
+});
+
+/** A manager's link to the log server. Its matcher finds the lines with an "a" when it is told. */
+class Manager {
+  readonly messages: LogResponse[] = [];
+  readonly searches: Parameters<LineMatcher["match"]>[] = [];
+  readonly #receiver;
+
+  constructor({ disk, clock, tailer }: Bench, request: Partial<LogRequest>) {
+    const match: LineMatcher["match"] = (...search) => {
+      this.searches.push(search);
+      return { cancel: () => this.searches.pop() };
+    };
+    const deps = { disk, clock, tailer, wall: () => clock.wall(), matcher: { match } };
+    const server = new LogServer({ ...deps, log: silentLog, metrics: noMetrics });
+    const peer = { nodeId: nodeId("m1"), role: "manager", clusterId: clusterId("c") } as const;
+    const receiver = server.accept(peer, new URLSearchParams());
+    this.#receiver = typeof receiver === "string" ? expect.fail(receiver) : receiver;
+    const send = (bytes: Uint8Array): boolean => {
+      const message = decode(logMessageSchema, bytes);
+      return this.messages.push(message.ok ? message.value : expect.fail()) > 0;
+    };
+    const ignore = (): number => 0;
+    const rest = { queuedBytes: ignore, pause: ignore, resume: ignore, close: ignore };
+    this.#receiver.opened({ peer, remote: "", send, ...rest });
+    this.request(request);
+  }
+
+  request(options: Partial<LogRequest>): void {
+    const base = { taskIds: [T1], follow: false, stdout: true, stderr: true, blocks: true };
+    this.send({ ...base, ...options });
+  }
+
+  send(message: object): void {
+    this.#receiver.message(encode(message));
+  }
+
+  leave(): void {
+    this.#receiver.closed({ kind: "closed", reason: "no longer wanted" });
+  }
+
+  search(): void {
+    for (const [, bytes, done] of this.searches.splice(0)) {
+      const found = [
+        ...Buffer.from(bytes)
+          .toString("latin1")
+          .matchAll(/^.*a.*\n/gm),
+      ];
+      done(ok(found.flatMap(({ index, 0: text }) => [index, index + text.length])));
+    }
+  }
+
+  blocks() {
+    return this.messages.flatMap((message) => (message.kind === "blocks" ? message.blocks : []));
+  }
+
+  texts(): readonly string[] {
+    return this.blocks().flatMap((block) => [...splitLogBlock(block)].map(({ line }) => `${line}`));
+  }
+}
+
+describe("logs in blocks", () => {
+  const pattern = { source: "a", ignoreCase: false };
+  let bench: Bench;
+  beforeEach(() => {
+    bench = new Bench();
+    bench.begin(T1);
+  });
+
+  it("are the lines that a request without blocks gets, or those of them that match", () => {
+    const range = { tail: fc.nat(12), since: fc.nat(3000), until: fc.nat(3000) };
+    const anyOptions = fc.record({ ...range, pattern: fc.constant(pattern) }, { requiredKeys: [] });
+    const describe = (line: LogMessage) =>
+      line.kind === "end" ? [] : `${line.taskId} ${line.atNs} ${line.offset} ${line.line.join()}`;
+    fc.assert(
+      fc.property(anyScenario(), anyOptions, (scenario, options) => {
+        const world = new Bench();
+        for (const task of [T1, T2]) world.begin(task);
+        for (const { task, stream, text, afterMs } of scenario) {
+          world.wait(afterMs);
+          world.write(task, stream, text);
+        }
+        for (const task of [T1, T2]) world.end(task);
+        const request = { taskIds: [T1, T2], ...options };
+        const { reader } = world.request(request);
+        const manager = new Manager(world, request);
+        const hasEnded = () => [reader, manager].every((it) => it.messages.at(-1)?.kind === "end");
+        while (!hasEnded()) {
+          world.wait(10);
+          manager.search();
+        }
+        const expected = reader.messages.filter(
+          (line) => line.kind === "line" && (!options.pattern || line.line.includes(97)),
+        );
+        const lines = manager.blocks().flatMap((block) => [...splitLogBlock(block)]);
+        expect(lines.map(describe)).to.deep.equal(expected.map(describe));
+      }),
+    );
+  });
+
+  it("wait for credit, and split a long line where single lines do", () => {
+    bench.write(T1, "stdout", `a\n${"x".repeat(LOG_LINE_BYTES_MAX + 1)}\n${"b\n".repeat(99_000)}`);
+    bench.end(T1);
+    const manager = new Manager(bench, { window: 1000 });
+    bench.wait(10_000);
+    expect(manager.texts().map(({ length }) => length)).to.deep.equal([2, LOG_LINE_BYTES_MAX]);
+    manager.send({ credit: 1_000_000 });
+    bench.wait(1000);
+    expect([manager.texts().length, manager.blocks().length]).to.deep.equal([99_003, 6]);
+    expect(manager.messages.at(-1)).to.deep.equal({ kind: "end" });
+  });
+
+  it("report progress during a long search, which ends when the manager leaves", () => {
+    bench.write(T1, "stdout", "a\n");
+    const manager = new Manager(bench, { pattern });
+    bench.wait(5.5 * LOG_PROGRESS_MS);
+    expect(manager.messages).to.deep.equal(Array(6).fill({ kind: "blocks", blocks: [] }));
+    expect(manager.searches).to.have.length(1);
+    manager.leave();
+    expect(manager.searches).to.deep.equal([]);
+  });
+
+  it("give up a pattern that is too slow, and leave one that fails to the client", () => {
+    bench.write(T1, "stdout", "b\n");
+    const [slow, unknown] = (["too-slow", "failed"] as const).map((kind) => {
+      const manager = new Manager(bench, { pattern });
+      bench.wait(100);
+      manager.searches[0]?.[2](fail({ kind, message: "why" }));
+      return manager;
+    });
+    expect(slow?.messages.slice(1)).to.deep.equal([{ kind: "failed", reason: "why" }]);
+    expect(unknown?.texts()).to.deep.equal(["b\n"]);
+    expect(unknown?.blocks()[0]).not.to.have.property("skipped");
+  });
+
+  it("pass a notice through the filter, and say what it left out", () => {
+    bench.write(T1, "stdout", `${"\0".repeat(4096)}\nb\n`);
+    bench.wait(1000);
+    bench.write(T1, "stdout", "c\n");
+    bench.end(T1);
+    const manager = new Manager(bench, { pattern, reportsTrimmed: true });
+    while (manager.messages.at(-1)?.kind !== "end") {
+      bench.wait(100);
+      manager.search();
+    }
+    const [notice, ...rest] = manager.blocks();
+    expect(notice).to.include({ notice: "lost" });
+    expect(rest.map(({ offset, skipped }) => [offset, skipped])).to.deep.equal([[4097, [4]]]);
+  });
+
+  it("follow further tasks on the same link", () => {
+    const manager = new Manager(bench, { follow: true });
+    bench.begin(T2);
+    manager.request({ taskIds: [T2], follow: true });
+    for (const task of [T1, T2]) {
+      bench.write(task, "stdout", `${task}\n`);
+      bench.end(task);
+      bench.wait(1000);
+    }
+    expect(manager.texts()).to.deep.equal(["t1\n", "t2\n"]);
+    expect(manager.messages.filter(({ kind }) => kind === "end")).to.have.length(2);
   });
 });
 

@@ -7,7 +7,7 @@ import type { NodeConfig } from "@skein/common/model/node-config";
 import { decode, encode } from "@skein/common/wire/codec";
 import type { MessageFromWorker, MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { fromWorkerSchema } from "@skein/common/wire/dispatch-messages";
-import { type LogMessage, logMessageSchema } from "@skein/common/wire/log-messages";
+import { type LogResponse, logMessageSchema } from "@skein/common/wire/log-messages";
 import type { StoredTasks } from "@skein/common/wire/withdrawal-messages";
 import { describeTaskStatus } from "@skein/worker/agent/describe";
 import { assignment, DESCRIPTION } from "@skein/worker/agent/testing";
@@ -447,8 +447,8 @@ function nothing(): void {}
 function readLogs(
   from: SimEndpoint,
   request = encode({ taskIds: ["t9"], follow: false, stdout: true, stderr: true }),
-): { readonly messages: LogMessage[]; readonly end: () => string | undefined } {
-  const messages: LogMessage[] = [];
+): { readonly messages: LogResponse[]; readonly end: () => string | undefined } {
+  const messages: LogResponse[] = [];
   let reason: string | undefined;
   from.dial(
     { address: `${CONFIG.address}:${CONFIG.controlPort}`, path: "/logs" },

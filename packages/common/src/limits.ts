@@ -112,6 +112,9 @@ export const SITE_PROBE_TIMEOUT_MS = 5000;
 /** How long a node may search. This bounds the number of files, since a failed service waits. */
 export const VOLUME_CHANGES_MS_MAX = 3000;
 
+/** A search of logs fails if its pattern needs this long for one line. */
+export const PATTERN_LINE_MS_MAX = 10_000;
+
 /** The delay that stands for `skein slow --disk hang`. No timer can wait longer. */
 export const DISK_HANG_MS = 2 ** 31 - 1;
 

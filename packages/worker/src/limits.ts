@@ -70,7 +70,9 @@ export const LOG_READ_BYTES = 64 * 1024;
 export const LOG_QUEUE_BYTES_MAX = 512 * 1024;
 /** Pause before checking whether a slow reader's link has drained. */
 export const LOG_PAUSE_MS = 20;
-/** `tail` is cut to this many lines: their positions are held in memory. */
+/** Links for logs that are served at once. The next is refused with the reason. */
+export const LOG_REQUESTS_MAX = 64;
+/** `tail` of an access log is cut to this many lines: their positions are held in memory. */
 export const LOG_TAIL_LINES_MAX = 100_000;
 
 /** Output kept per task and stream. Older output is dropped. */

@@ -73,6 +73,7 @@ export const ROUTE_REQUESTS: Readonly<Record<Endpoint, RouteRow>> = {
   "POST /skein/v1/plan": [200, { body: service }],
   "GET /skein/v1/history/{id}": [200, { id: "web" }],
   "GET /skein/v1/services/{id}/deleted-tasks": [200, { id: "web", ...local }],
+  "GET /skein/v1/logs": [200, { query: "names=web" }],
   "GET /skein/v1/timeline": [200, { query: "object=web" }],
   "GET /skein/v1/at/{id}": [200, { id: "services", query: "time=NOW" }],
   "POST /skein/v1/rebalance": [200],

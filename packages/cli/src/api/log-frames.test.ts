@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import {
   LOG_FRAME_BYTES_MAX,
   parseLogLine,
-  readLogLines,
+  readLogLineBatches,
   type TaskLogLine,
   withRequestTime,
 } from "./log-frames.ts";
@@ -20,7 +20,8 @@ function frame(text: string, stream: 1 | 2 = 1): Buffer {
 async function read(chunks: readonly Buffer[]): Promise<TaskLogLine[]> {
   const lines: TaskLogLine[] = [];
   // The reader only iterates over the chunks, so any stream will do.
-  for await (const line of readLogLines(Readable.from(chunks) as IncomingMessage)) lines.push(line);
+  const response = Readable.from(chunks) as IncomingMessage;
+  for await (const batch of readLogLineBatches(response)) lines.push(...batch);
   return lines;
 }
 
@@ -61,9 +62,9 @@ describe("frames of logs", () => {
     const longest = frame("x".repeat(LOG_FRAME_BYTES_MAX));
     const header = frame("x".repeat(LOG_FRAME_BYTES_MAX + 1)).subarray(0, 8);
     const response = Readable.from([longest, header, frame("unread\n")]);
-    const lines = readLogLines(response as IncomingMessage);
+    const lines = readLogLineBatches(response as IncomingMessage);
     expect((await lines.next()).value)
-      .to.have.property("text")
+      .to.have.nested.property("0.text")
       .with.length(LOG_FRAME_BYTES_MAX);
     expect((await lines.next()).value)
       .to.have.property("error")

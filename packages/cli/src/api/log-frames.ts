@@ -24,6 +24,8 @@ export interface TaskLogLine {
   readonly notice?: string;
   /** The offsets of the line's start and end in its file, if `positions` were requested. */
   readonly range?: readonly number[];
+  /** It is no line: it stands for those in `range`, which a search has left out. */
+  readonly isSkipped?: true;
   /** The line without its newline. */
   readonly text: string;
   /** The line as the task wrote it, if it is not valid UTF-8. */
@@ -34,28 +36,40 @@ const HEADER_BYTES = 8;
 /** Nodes and managers before 0.17.0 mark neither notices nor output, so only the text tells. */
 const UNMARKED_NOTICE = /^skein: (incomplete log stream: |\d+ bytes of this task's output were)/;
 
+export function isUnmarkedNotice(text: string): boolean {
+  return UNMARKED_NOTICE.test(text);
+}
+
+interface Frame {
+  readonly isError: boolean;
+  readonly payload: Buffer;
+}
+
 /**
- * Yields lines as they arrive, and fails at a frame that is too long or if the connection breaks.
- * A frame that is incomplete when the stream ends is dropped.
+ * Yields the frames that arrive together, and fails at one that is too long or if the connection
+ * breaks. A frame that is incomplete when the stream ends is dropped.
  */
-export async function* readLogLines(
+export async function* readFrames(
   response: IncomingMessage,
-): AsyncGenerator<TaskLogLine, Result<undefined, string>> {
+  bytesMax: number,
+): AsyncGenerator<readonly Frame[], Result<undefined, string>> {
   let pending = Buffer.alloc(0);
   try {
     for await (const chunk of response) {
       // A response without an encoding gives buffers.
       pending = Buffer.concat([pending, chunk as Buffer]);
-      for (;;) {
-        if (pending.length < HEADER_BYTES) break;
-        const length = pending.readUInt32BE(4);
-        if (length > LOG_FRAME_BYTES_MAX) {
-          return fail(`invalid log stream (a frame of ${length} bytes)\nCheck SKEIN_HOST.`);
-        }
+      const frames: Frame[] = [];
+      let length = 0;
+      while (pending.length >= HEADER_BYTES) {
+        length = pending.readUInt32BE(4);
         const end = HEADER_BYTES + length;
-        if (pending.length < end) break;
-        yield parseLogFrame(pending.subarray(HEADER_BYTES, end), pending[0] === 2);
+        if (length > bytesMax || pending.length < end) break;
+        frames.push({ isError: pending[0] === 2, payload: pending.subarray(HEADER_BYTES, end) });
         pending = pending.subarray(end);
+      }
+      if (frames.length > 0) yield frames;
+      if (length > bytesMax) {
+        return fail(`invalid log stream (a frame of ${length} bytes)\nCheck SKEIN_HOST.`);
       }
     }
   } catch (error) {
@@ -63,6 +77,22 @@ export async function* readLogLines(
     return fail("the connection was lost");
   }
   return ok(undefined);
+}
+
+/** Yields the lines that arrive together. It fails as `readFrames` does. */
+export async function* readLogLineBatches(
+  response: IncomingMessage,
+): AsyncGenerator<readonly TaskLogLine[], Result<undefined, string>> {
+  const frames = readFrames(response, LOG_FRAME_BYTES_MAX);
+  try {
+    for (;;) {
+      const next = await frames.next();
+      if (next.done) return next.value;
+      yield next.value.map(({ payload, isError }) => parseLogFrame(payload, isError));
+    }
+  } finally {
+    response.destroy();
+  }
 }
 
 function parseLogFrame(payload: Buffer, isError: boolean): TaskLogLine {
@@ -88,8 +118,8 @@ export function parseLogLine(line: string, isError: boolean): TaskLogLine {
   );
   const deletedTask = ids.get(DELETED_TASK_ATTRIBUTE);
   const range = ids.get(LOG_RANGE_ATTRIBUTE)?.split("-").map(Number);
-  const isUnmarkedNotice = isError && range === undefined && UNMARKED_NOTICE.test(text);
-  const notice = ids.get(LOG_NOTICE_ATTRIBUTE) ?? (isUnmarkedNotice ? "lost" : undefined);
+  const isUnmarked = isError && range === undefined && isUnmarkedNotice(text);
+  const notice = ids.get(LOG_NOTICE_ATTRIBUTE) ?? (isUnmarked ? "lost" : undefined);
   return {
     stream: isError ? "stderr" : "stdout",
     time,

@@ -35,6 +35,15 @@ describe("positions in a log", () => {
     );
   });
 
+  it("continue a search across the lines that it left out", () => {
+    const skip = (from: number, to: number, ms: number) =>
+      line(0, ms, { range: [from * 10, to * 10], isSkipped: true, text: "-" });
+    const first = [line(0, 1), skip(1, 4, 1)];
+    const later = [skip(2, 9, 9000), line(9, 9000)];
+    expect(read([first, [line(0, 1), skip(1, 2, 1), ...later]]).join("")).to.equal("0--9");
+    expect(read([first, [skip(6, 9, 2), line(9, 2)]]).join("")).to.equal("0-(lost)-9");
+  });
+
   it("know a line whose time has changed", () => {
     expect(read([[line(0, 1000)], [line(0, 1100), line(1, 1100)]])).to.deep.equal(["0", "1"]);
   });

@@ -63,7 +63,8 @@ export class LogPositions {
     for (const [key, node] of this.#notices) if (node === line.nodeId) this.#notices.delete(key);
     if (last === undefined || !this.#hasGap(line, last)) return [line];
     const text = "lines may be missing here, because the log was interrupted"; // P2
-    return [{ ...last, notice: "lost", text }, line];
+    const { isSkipped: _isSkipped, ...origin } = last;
+    return [{ ...origin, notice: "lost", text }, line];
   }
 
   #acceptNotice(line: TaskLogLine): readonly TaskLogLine[] {
@@ -79,12 +80,18 @@ export class LogPositions {
     const laterMs = Date.parse(time) - Date.parse(last.time);
     const [start, end] = [line.range?.[0], last.range?.[1]];
     if (start === undefined || end === undefined) return laterMs <= 0;
-    return start < end && laterMs <= TIME_DRIFT_MS;
+    // A skipped range can begin before the known end, and go on past it.
+    const isBefore = line.isSkipped ? (line.range?.[1] ?? 0) <= end : start < end;
+    return isBefore && laterMs <= TIME_DRIFT_MS;
   }
 
   /** Without offsets, as from a node before 0.17.0, any interruption may have left a gap. */
-  #hasGap({ range }: TaskLogLine, last: TaskLogLine): boolean {
-    return range && last.range ? range[0] !== last.range[1] : this.#isInterrupted;
+  #hasGap({ range, isSkipped }: TaskLogLine, last: TaskLogLine): boolean {
+    const [start, end, lastEnd] = [range?.[0], range?.[1], last.range?.[1]];
+    if (start === undefined || end === undefined || lastEnd === undefined) {
+      return this.#isInterrupted;
+    }
+    return isSkipped ? start > lastEnd || end < lastEnd : start !== lastEnd;
   }
 }
 

@@ -5,10 +5,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "@skein/common/error-message";
 import type { LogStreamParams, StreamStatus } from "@skein/dashboard/calls";
+import { buildSearchPattern } from "@skein/dashboard/model/terminal";
 import type { DashboardState } from "@skein/dashboard/protocol";
+import type { ApiClient } from "../api/client.ts";
 import { STREAM_RETRY_MS } from "../api/limits.ts";
+import { listRangedLines } from "../api/log-blocks.ts";
 import type { TaskLogLine } from "../api/log-frames.ts";
-import { streamLogs } from "../commands/service/logs.ts";
+import {
+  type LogStreamOptions,
+  openLogBlocks,
+  streamLogBatches,
+} from "../commands/service/log-streams.ts";
 import { findCallError } from "../commands/shared/requests.ts";
 import { LogPositions } from "./log-positions.ts";
 import type { ClusterWatch } from "./watch.ts";
@@ -34,10 +41,9 @@ export async function readLog(params: LogStreamParams, options: LogReaderOptions
   while (!options.signal.aborted) {
     const query = {
       follow: follows ? "1" : "0",
-      [access ? "access" : "deleted"]: "1",
       ...(follows ? (positions.findStart() ?? start) : start),
     };
-    const result = await requestLog(params.object, query, positions, options);
+    const result = await requestLog(params, query, positions, options);
     if (result === "refused") return;
     positions.restart(result === "interrupted");
     if (result === "interrupted") await sleep(STREAM_RETRY_MS);
@@ -47,7 +53,7 @@ export async function readLog(params: LogStreamParams, options: LogReaderOptions
 }
 
 async function requestLog(
-  object: string,
+  params: LogStreamParams,
   query: Readonly<Record<string, string>>,
   positions: LogPositions,
   { watch, signal, onLine, onStatus }: LogReaderOptions,
@@ -68,21 +74,23 @@ async function requestLog(
   const stop = (): void => abort.abort();
   signal.addEventListener("abort", stop);
   try {
-    const lines = streamLogs(watch.api(), object, {
-      query: { timestamps: "1", positions: "1", ...query },
-      what: `show the logs of ${object}`,
+    const batches = streamLines(watch.api(), params, {
+      query,
+      what: `show the logs of ${params.object}`,
       signal: abort.signal,
       onOpen: () => onStatus(follows ? "following" : "reading"),
     });
-    for await (const line of lines) {
-      if (line.notice === "unreachable") silent.set(line.nodeId, Date.now());
-      for (const added of positions.accept(line)) await onLine(added);
+    for await (const lines of batches) {
+      for (const line of lines) {
+        if (line.notice === "unreachable") silent.set(line.nodeId, Date.now());
+        for (const added of positions.accept(line)) if (!added.isSkipped) await onLine(added);
+      }
     }
     return "complete";
   } catch (error) {
     const { status = 0 } = findCallError(error) ?? {};
     if ([400, 403, 404].includes(status)) {
-      const text = errorMessage(error);
+      const [text = ""] = errorMessage(error).split("\n");
       await onLine({ stream: "stderr", time: "", taskId: "", nodeId: "", notice: "lost", text });
       return "refused";
     }
@@ -92,6 +100,23 @@ async function requestLog(
     clearInterval(timer);
     signal.removeEventListener("abort", stop);
   }
+}
+
+/** Nodes leave out most lines that do not match the search. The caller must check the rest. */
+async function* streamLines(
+  api: ApiClient,
+  { object, access, search = "" }: LogStreamParams,
+  options: LogStreamOptions,
+): AsyncGenerator<Iterable<TaskLogLine>> {
+  const source = buildSearchPattern(search);
+  const pattern = search === "" ? undefined : { source, ignoreCase: true };
+  const batches = access ? undefined : await openLogBlocks(api, [object], { ...options, pattern });
+  if (batches === undefined) {
+    const kind = access ? "access" : "deleted";
+    const query = { timestamps: "1", positions: "1", [kind]: "1", ...options.query };
+    return yield* streamLogBatches(api, object, { ...options, query });
+  }
+  for await (const { blocks } of batches) yield* blocks.map(listRangedLines);
 }
 
 /** A frozen leader closes no connection, and a followed log lacks the nodes that came after it. */

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { encodeLogBlockFrame } from "@skein/common/api/log-block-frame";
 import {
   createLogNotice,
   encodeStreamFrame,
@@ -11,6 +12,7 @@ import {
   listOriginAttributes,
   parseLogQuery,
 } from "@skein/common/api/log-frame";
+import { formatNanoTime } from "@skein/common/api/time";
 import { taskId } from "@skein/common/ids";
 import { orThrow } from "@skein/common/system/http/reply";
 import { pollUntil } from "@skein/common/system/poll";
@@ -29,6 +31,15 @@ function line(number: number, text = `line ${number}`): LogLine {
   return { kind: "line", ...STAMP, stream: "stderr", line: bytes, offset: number * bytes.length };
 }
 
+function block(text: string, offset: number, skipped: readonly number[]): Uint8Array {
+  const origin = { stream: "stdout", taskId: "t1", nodeId: "n1" } as const;
+  const time = formatNanoTime(STAMP.atNs);
+  return encodeLogBlockFrame(
+    { kind: "block", ...origin, time, offset, skipped },
+    Buffer.from(text),
+  );
+}
+
 /** How a manager responds to one request. `write` resolves when the lines have left. */
 type Manager = (write: (...lines: LogLine[]) => Promise<void>, to: ServerResponse) => unknown;
 
@@ -38,11 +49,18 @@ describe("dashboard: a log stream", () => {
   let stream: DashboardStream;
   let leader = "";
   let shown: string[] = [];
+  /** The queries of the requests for blocks. Without it, the managers lack that route. */
+  let blockQueries: URLSearchParams[] | undefined;
 
   async function open(params: Partial<LogStreamParams>, ...managers: Manager[]): Promise<void> {
     server.on("request", (request, response) => {
-      const query = orThrow(parseLogQuery(new URLSearchParams(request.url?.split("?")[1])));
+      const [path, search] = request.url?.split("?") ?? [];
+      if (path === "/skein/v1/logs") {
+        if (blockQueries === undefined) return void response.writeHead(404).end("page not found");
+        blockQueries.push(new URLSearchParams(search));
+      }
       const write = async (...lines: LogLine[]): Promise<void> => {
+        const query = orThrow(parseLogQuery(new URLSearchParams(search)));
         const frames = Buffer.concat(lines.map((each) => formatLogFrame(each, ORIGIN, query)));
         await new Promise((resolve) => response.write(frames, resolve));
       };
@@ -68,7 +86,7 @@ describe("dashboard: a log stream", () => {
 
   beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), "skein-log-"));
-    [leader, shown] = ["m1", []];
+    [leader, shown, blockQueries] = ["m1", [], undefined];
     server = createServer().listen(join(directory, "api"));
     await once(server, "listening");
   });
@@ -118,6 +136,28 @@ describe("dashboard: a log stream", () => {
       ...["! 9 bytes were not kept", "mark 1", "! node w1 is not available: cut"],
       ...["[following]", "mark 2"],
     ]);
+  });
+
+  it("leaves a search to the nodes, and continues it without a gap or a repetition", async () => {
+    blockQueries = [];
+    await open(
+      { search: "a mark that is longer than its pattern", since: 0 },
+      (_write, to) => to.end(block("a mark that is longer than its pattern\n", 0, [100, 61])),
+      (_write, to) => {
+        to.write(block("a mark that is longer than its pattern\n", 0, [100, 0]));
+        to.write(
+          block("a mark that is not\nA MARK THAT IS LONGER THAN ITS PATTERN\n", 139, [99, 0, 0]),
+        );
+      },
+    );
+    await waitFor("A MARK THAT IS LONGER THAN ITS PATTERN");
+    expect(shown.map((text) => text.slice(0, 11))).to.eql([
+      "a mark that",
+      "[following]",
+      "A MARK THAT",
+    ]);
+    const patterns = blockQueries.map((query) => new RegExp(query.get("grep") ?? "^$"));
+    expect(patterns.map((pattern) => pattern.test("a mark that is"))).to.eql([true, true]);
   });
 
   it("filters no notice of a node or manager that does not mark them", async () => {

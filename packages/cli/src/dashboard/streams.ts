@@ -8,7 +8,7 @@ import type {
   StreamStatus,
   TerminalDimensions,
 } from "@skein/dashboard/calls";
-import { encodeLogViewLine } from "@skein/dashboard/model/log-lines";
+import { compileSearch, encodeLogViewLine } from "@skein/dashboard/model/log-lines";
 import { stripTerminalEscapes } from "@skein/dashboard/model/terminal";
 import { ApiClient } from "../api/client.ts";
 import { fieldAt, numberAt, textAt } from "../api/json-path.ts";
@@ -88,11 +88,11 @@ function createLineFormatter(
   { access, search = "" }: DashboardCalls["logs"]["params"],
   getSlotName: SlotLookup,
 ): (line: TaskLogLine) => Promise<string | undefined> {
-  const wanted = search.toLowerCase();
+  const wanted = compileSearch(search);
   return async (line) => {
     const isNotice = line.notice !== undefined;
     const text = stripTerminalEscapes(line.text);
-    if (!isNotice && !text.toLowerCase().includes(wanted)) return undefined;
+    if (!isNotice && !wanted.test(text)) return undefined;
     if (access) {
       const { time } = withRequestTime(line);
       const request = await withSlotName(text, getSlotName);

@@ -1,7 +1,7 @@
 /** The typed client for programs. It retries and fails over as the command line does. */
 import type { ApiNode, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { ApiClient, ApiRequest } from "../api/client.ts";
-import { streamLogs } from "../commands/service/logs.ts";
+import { streamLogs } from "../commands/service/log-streams.ts";
 import { buildFilterQuery, callApi, callRoute, updateSpec } from "../commands/shared/requests.ts";
 import { REQUEST_TIMEOUT_MS } from "../limits.ts";
 import type { OutputLine, SkeinClient } from "./declarations.ts";

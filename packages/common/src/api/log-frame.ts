@@ -94,7 +94,10 @@ export function formatLogFrame(
   details: readonly LogAttribute[],
   query: LogQuery,
 ): Uint8Array {
-  return encodeStreamFrame(line.stream, formatLogLine(line, details, query));
+  const frame = buildLine(line, formatPrefix(line, details, query), HEADER_BYTES);
+  frame.writeUInt32LE(STREAM_NUMBERS[line.stream], 0);
+  frame.writeUInt32BE(frame.length - HEADER_BYTES, 4);
+  return frame;
 }
 
 /** A line without the frame header, for tasks in a terminal, which has only one stream. */
@@ -103,12 +106,33 @@ export function formatLogLine(
   details: readonly LogAttribute[],
   query: LogQuery,
 ): Uint8Array {
-  const time = query.timestamps ? `${formatNanoTime(line.atNs)} ` : "";
-  const hasDetails = query.details && details.length > 0;
-  const position = query.positions ? formatPosition(line) : "";
-  const prefix = Buffer.from(hasDetails ? `${time}${formatDetails(details)}${position} ` : time);
-  const end = line.line.at(-1) === NEWLINE ? [] : [NEWLINE];
-  return Buffer.concat([prefix, line.line, Buffer.from(end)]);
+  return buildLine(line, formatPrefix(line, details, query), 0);
+}
+
+/** The caller fills the first `headerBytes`. */
+function buildLine({ line }: LogLine, prefix: string, headerBytes: number): Buffer {
+  const start = headerBytes + prefix.length;
+  const bytes = Buffer.allocUnsafe(start + line.length + (line.at(-1) === NEWLINE ? 0 : 1));
+  bytes.write(prefix, headerBytes, "latin1");
+  bytes.set(line, start);
+  bytes[bytes.length - 1] = NEWLINE;
+  return bytes;
+}
+
+/** Most lines have the time and the details of the line before, so those are formatted once. */
+const PREFIXES = new WeakMap<object, { readonly details: string; atNs?: string; time?: string }>();
+
+/** The result is ASCII. */
+function formatPrefix(line: LogLine, details: readonly LogAttribute[], query: LogQuery): string {
+  const known = PREFIXES.get(details) ?? { details: formatDetails(details) };
+  if (known.atNs !== line.atNs) {
+    PREFIXES.set(details, known);
+    known.atNs = line.atNs;
+    known.time = formatNanoTime(line.atNs);
+  }
+  const time = query.timestamps ? `${known.time} ` : "";
+  if (!query.details || details.length === 0) return time;
+  return `${time}${known.details}${query.positions ? formatPosition(line) : ""} `;
 }
 
 function formatPosition({ notice, offset, line }: LogLine): string {

@@ -54,6 +54,7 @@ export const READ_ONLY_ENDPOINTS: ReadonlySet<string> = new Set<Endpoint>([
   "GET /skein/v1/explain/{name}",
   "GET /skein/v1/history/{id}",
   "GET /skein/v1/services/{id}/deleted-tasks",
+  "GET /skein/v1/logs",
   "GET /skein/v1/timeline",
   "GET /skein/v1/at/{id}",
   "GET /skein/v1/nodes/{id}/drain",

@@ -53,6 +53,7 @@ const TABLE = [
   ["POST", "/skein/v1/stacks/{id}/rollback/dry-run", "stack-dry-run", "cluster"],
   ["GET", "/skein/v1/history/{id}", "skein-history", "cluster"],
   ["GET", "/skein/v1/services/{id}/deleted-tasks", "deleted-tasks", "cluster"],
+  ["GET", "/skein/v1/logs", "skein-logs", "cluster"],
   ["GET", "/skein/v1/timeline", "skein-timeline", "cluster"],
   ["GET", "/skein/v1/at/{id}", "skein-at", "cluster"],
   ["POST", "/skein/v1/rebalance", "skein-rebalance", "cluster"],

@@ -86,6 +86,11 @@ export class LogTimeIndex {
     return this.#marks[index - 1]?.end ?? 0;
   }
 
+  /** The offset after the last byte written at or before `time`, even if the clock was set back. */
+  until(time: number): number {
+    return this.#marks.findLast((mark) => mark.at <= time)?.end ?? 0;
+  }
+
   encode(): Uint8Array {
     const bytes = new Uint8Array(this.#marks.length * LOG_TIME_MARK_BYTES);
     for (const [index, mark] of this.#marks.entries())

@@ -100,8 +100,12 @@ export function selectLogExcerpt(lines: readonly string[]): readonly string[] {
   return [...lines.slice(at, at + EXCERPT_PART_LINES), "…", ...end.slice(EXCERPT_PART_LINES)];
 }
 
-/** Splits at literal matches, ignoring case. The parts at odd positions are the matches. */
+/** Finds the literal text of a search, ignoring case. */
+export function compileSearch(search: string): RegExp {
+  return new RegExp(`(${search.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")})`, "i");
+}
+
+/** Splits at the matches of a search. The parts at odd positions are the matches. */
 export function splitAtMatches(text: string, search: string): readonly string[] {
-  if (search === "") return [text];
-  return text.split(new RegExp(`(${search.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")})`, "i"));
+  return search === "" ? [text] : text.split(compileSearch(search));
 }

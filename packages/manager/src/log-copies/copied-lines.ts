@@ -17,6 +17,9 @@ export interface CopiedLogLines {
   readonly until: number | undefined;
 }
 
+/** A block ends with the line that reaches this size. */
+const BLOCK_BYTES = 64 * 1024;
+
 type Query = Pick<LogQuery, "stdout" | "stderr" | "since" | "until" | "tail">;
 
 export function readCopiedLines(parts: readonly TaskLogChunk[], query: Query): CopiedLogLines {
@@ -41,6 +44,25 @@ export function readCopiedLines(parts: readonly TaskLogChunk[], query: Query): C
     isOver: streams.every(({ isOver }) => isOver),
     until: times.length === 0 ? undefined : Math.max(...times),
   };
+}
+
+/** Joins consecutive lines of one time into blocks, as a node sends them. */
+export function joinLines(lines: readonly LogLine[]): readonly LogLine[] {
+  const blocks: LogLine[] = [];
+  let [run, bytes]: [LogLine[], number] = [[], 0];
+  for (const [index, line] of lines.entries()) {
+    run.push(line);
+    bytes += line.line.length;
+    if (bytes < BLOCK_BYTES && isContinuedBy(line, lines[index + 1])) continue;
+    blocks.push({ ...(run[0] ?? line), line: Buffer.concat(run.map((each) => each.line)) });
+    [run, bytes] = [[], 0];
+  }
+  return blocks;
+}
+
+function isContinuedBy({ stream, atNs, offset = 0, line }: LogLine, next?: LogLine): boolean {
+  const isNext = next?.stream === stream && next.offset === offset + line.length;
+  return isNext && next.atNs === atNs && line.at(-1) === NEWLINE;
 }
 
 /** What the copy of a deleted task lacks of the lines that the query asks for. */

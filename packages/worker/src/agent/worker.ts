@@ -9,6 +9,7 @@ import { must, unreachable } from "@skein/common/assert";
 import { type EffectHost, type EffectTiming, StateMachineDriver } from "@skein/common/host/driver";
 import type { TaskId } from "@skein/common/ids";
 import type { Disk, DiskError } from "@skein/common/io/disk";
+import type { LineMatcher } from "@skein/common/io/line-matcher";
 import type { LinkAcceptor, LinkPath, Listener } from "@skein/common/io/network";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeDescription } from "@skein/common/model/node";
@@ -72,6 +73,8 @@ export interface WorkerDeps
   readonly engine: TaskEngine;
   /** Absent in a simulation without volumes. */
   readonly volumeDisk?: VolumeDisk;
+  /** Absent: the node leaves the search of logs to the client. */
+  readonly matcher?: LineMatcher;
   /** Absent: the node asks for no volume jobs. */
   readonly volumeJobs?: JobHost;
   /** The task will not start again, even without a leader. It may be called repeatedly. */
@@ -206,7 +209,8 @@ export class Worker implements EffectHost<AgentEffect, AgentInput> {
     });
     this.finder = new ManagerFinder(deps, () => agent.info(), this.#gossip);
     this.tailer = new LogTailer({ disk, clock, log });
-    this.#logs = new LogServer({ disk, clock, log, metrics, wall, tailer: this.tailer });
+    const { matcher } = deps;
+    this.#logs = new LogServer({ disk, clock, log, metrics, wall, matcher, tailer: this.tailer });
   }
 
   /** `extraPaths` are those that only the real process serves, such as `/node`. */

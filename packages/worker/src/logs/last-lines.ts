@@ -25,23 +25,40 @@ export function findLastLines(
   wanted: TailOptions,
   done: (found: LineOffsets) => void,
 ): void {
+  const starts: number[] = [];
+  const visit = (start: number): void => void starts.push(start);
+  scanLastLines(file, { ...wanted, visit }, (end) => done({ starts: starts.toReversed(), end }));
+}
+
+export interface ScanOptions extends TailOptions {
+  /** Takes the start of each line, last line first. */
+  readonly visit: (start: number) => void;
+  /** Later bytes are ignored. */
+  readonly size?: number;
+}
+
+/** Holds no line in memory. `done` gets the offset at which the line after the last one begins. */
+export function scanLastLines(
+  file: DiskFile,
+  wanted: ScanOptions,
+  done: (end: number) => void,
+): void {
   file.size((error, size) => {
-    if (error !== undefined) return done({ starts: [], end: 0 });
-    new BackwardScanner(file, wanted, done).from(size);
+    if (error !== undefined) return done(0);
+    new BackwardScanner(file, wanted, done).from(Math.min(size, wanted.size ?? size));
   });
 }
 
 class BackwardScanner {
   readonly #file: DiskFile;
-  readonly #wanted: TailOptions;
-  readonly #done: (found: LineOffsets) => void;
-  /** The start offsets of the lines found so far, last line first. */
-  readonly #starts: number[] = [];
+  readonly #wanted: ScanOptions;
+  readonly #done: (end: number) => void;
+  #count = 0;
   #size = 0;
   /** The end of the last line, once the scan has found it. */
   #end: number | undefined;
 
-  constructor(file: DiskFile, wanted: TailOptions, done: (found: LineOffsets) => void) {
+  constructor(file: DiskFile, wanted: ScanOptions, done: (end: number) => void) {
     this.#file = file;
     this.#wanted = wanted;
     this.#done = done;
@@ -56,7 +73,7 @@ class BackwardScanner {
   #read(end: number): void {
     const position = Math.max(0, end - LOG_READ_BYTES);
     if (end === 0) {
-      if (this.#end !== undefined && this.#size > 0) this.#starts.push(0);
+      if (this.#end !== undefined && this.#size > 0 && !this.#isComplete()) this.#visit(0);
       return this.#finish();
     }
     this.#file.read(position, end - position, (error, bytes) => {
@@ -72,17 +89,21 @@ class BackwardScanner {
     while (at >= 0 && !this.#isComplete()) {
       const start = position + at + 1;
       if (this.#end === undefined) this.#end = start;
-      else if (start < this.#size) this.#starts.push(start);
+      else if (start < this.#size) this.#visit(start);
       at = at === 0 ? -1 : bytes.lastIndexOf(NEWLINE, at - 1);
     }
   }
 
+  #visit(start: number): void {
+    this.#count += 1;
+    this.#wanted.visit(start);
+  }
+
   #isComplete(): boolean {
-    return this.#end !== undefined && this.#starts.length >= this.#wanted.count;
+    return this.#end !== undefined && this.#count >= this.#wanted.count;
   }
 
   #finish(): void {
-    const starts = this.#starts.slice(0, this.#wanted.count).toReversed();
-    this.#done({ starts, end: this.#end ?? 0 });
+    this.#done(this.#end ?? 0);
   }
 }

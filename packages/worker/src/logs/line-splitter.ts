@@ -8,7 +8,7 @@ export const LOG_LINE_BYTES_MAX = 64 * 1024;
 export interface SplitLine {
   /** Offset of its first byte in the file. */
   readonly offset: number;
-  /** Includes the line end. */
+  /** Includes the line end. It may hold several lines if `next` was asked for them. */
   readonly bytes: Uint8Array;
   /** The line was cut at the length limit, and the next line continues it. */
   readonly partial: boolean;
@@ -25,6 +25,11 @@ export class LineSplitter {
 
   constructor(offset: number) {
     this.#offset = offset;
+  }
+
+  /** Where the next line begins. */
+  start(): number {
+    return this.#offset;
   }
 
   /** Where the next chunk must begin. */
@@ -50,18 +55,28 @@ export class LineSplitter {
     this.#buffer = joined;
   }
 
-  /** The next whole line. With `final` (end of file), also a remainder without a line end. */
-  next(final: boolean): SplitLine | undefined {
+  /**
+   * The next whole line, with those after it that begin before the offset `before`, up to the
+   * length limit. With `final` (end of file), also a remainder without a line end.
+   */
+  next(final: boolean, before = 0): SplitLine | undefined {
     const newline = this.#buffer.indexOf(NEWLINE, this.#searched);
     const length = newline < 0 ? this.#buffer.length : newline + 1;
     if (length > LOG_LINE_BYTES_MAX) return this.#take(LOG_LINE_BYTES_MAX, true);
-    if (newline >= 0) return this.#take(length, false);
+    if (newline >= 0) return this.#take(this.#extend(length, before), false);
     this.#searched = this.#buffer.length;
     return final && length > 0 ? this.#take(length, false) : undefined;
   }
 
+  #extend(length: number, before: number): number {
+    const wanted = before - this.#offset;
+    if (wanted <= length) return length;
+    const allowed = this.#buffer.subarray(0, LOG_LINE_BYTES_MAX);
+    return allowed.indexOf(NEWLINE, wanted - 1) + 1 || allowed.lastIndexOf(NEWLINE) + 1;
+  }
+
   #take(length: number, partial: boolean): SplitLine {
-    const line = { offset: this.#offset, bytes: this.#buffer.slice(0, length), partial };
+    const line = { offset: this.#offset, bytes: this.#buffer.subarray(0, length), partial };
     this.#buffer = this.#buffer.subarray(length);
     this.#offset += length;
     this.#searched = 0;

@@ -1,8 +1,9 @@
-/** Reads one output file line by line, forward, with the time of each line. */
+/** Reads one output file forward, in lines or in blocks of lines, each with its time. */
 import { formatLogGap } from "@skein/common/api/log-frame";
 import type { TaskId } from "@skein/common/ids";
 import type { Disk, DiskError, DiskFile } from "@skein/common/io/disk";
 import { LogTimeIndex } from "@skein/common/wire/log-time-index";
+import { LOG_READ_BYTES } from "../limits.ts";
 import { LineSplitter, type SplitLine } from "./line-splitter.ts";
 import { logTimestampsPath, type OutputStreamName, taskOutputPath } from "./log-files.ts";
 import { FILE_HOLE_BLOCK_BYTES, findLogStart, isFileHole } from "./log-start.ts";
@@ -77,6 +78,10 @@ export class LogCursor {
   #skipping = false;
   /** Output that was dropped before the first read is no gap: the log begins after it. */
   #hasBegun = false;
+  #readsBlocks = false;
+  #isPastTime = false;
+  /** No line that begins at or after this offset is read. */
+  #end = Number.POSITIVE_INFINITY;
   /** The part of the marks' `truncatedBytes` that this cursor has acted on. */
   #truncatedBytes: number;
 
@@ -93,6 +98,25 @@ export class LogCursor {
   /** From now on, dropped output is a gap. */
   begin(): void {
     this.#hasBegun = true;
+  }
+
+  /** From now on, `line` holds consecutive lines that share a time. */
+  readBlocks(): void {
+    this.#readsBlocks = true;
+  }
+
+  stopAt(offset: number): void {
+    this.#end = Math.min(this.#end, offset);
+  }
+
+  /** Call once a line is later than `time`. Until then, new output may still be earlier. */
+  stopAfter(time: number): void {
+    if (!this.#isPastTime) this.stopAt(this.marks().until(time));
+    this.#isPastTime = true;
+  }
+
+  isAtEnd(): boolean {
+    return this.#splitter.start() >= this.#end;
   }
 
   /** The next line, if it has been read. */
@@ -148,6 +172,7 @@ export class LogCursor {
   #read(chunkBytes: number, done: (found: boolean) => void): void {
     this.#followTruncation();
     if (this.#line !== undefined) return done(true);
+    if (this.isAtEnd()) return done(false);
 
     // Check before reading the size, so that a write in between is found by the next call.
     const final = !this.#tailer.grows(this.task);
@@ -183,7 +208,8 @@ export class LogCursor {
     findLogStart(this.#file, (start) => {
       if (start > position) return done(start - position);
       // Blocks of zeros are skipped even if they are the program's own output.
-      done(isFileHole(chunk.subarray(0, FILE_HOLE_BLOCK_BYTES)) ? chunk.length : 0);
+      const isZeros = isFileHole(chunk.subarray(0, FILE_HOLE_BLOCK_BYTES));
+      done(isZeros ? Math.min(chunk.length, LOG_READ_BYTES) : 0);
     });
   }
 
@@ -209,7 +235,7 @@ export class LogCursor {
   }
 
   #markGap(offset: number, lostBytes: number): void {
-    if (!this.#hasBegun) return;
+    if (!this.#hasBegun || offset >= this.#end) return;
     const cause = `about ${lostBytes} bytes of ${this.name} were dropped before they were read`;
     const { at } = this.markAt(offset);
     this.#line = {
@@ -227,14 +253,22 @@ export class LogCursor {
   }
 
   #find(final: boolean): boolean {
-    const line = this.#splitter.next(final);
+    if (this.isAtEnd()) return false;
+    const start = this.#splitter.start();
+    const line = this.#splitter.next(final, this.#findBlockEnd(start));
     if (line === undefined) return false;
     if (this.#skipping) {
       this.#skipping = line.bytes.at(-1) !== NEWLINE;
       return this.#find(final);
     }
-    const mark = this.markAt(line.offset);
-    this.#line = { ...line, at: mark.at, late: mark.late };
+    const { at, late } = this.markAt(start);
+    this.#line = { offset: start, bytes: line.bytes, partial: line.partial, at, late };
     return true;
+  }
+
+  /** Lines that begin before the result have the time of the line at `start`. */
+  #findBlockEnd(start: number): number {
+    if (!this.#readsBlocks || this.#skipping) return start;
+    return Math.min(this.#end, this.marks().at(start)?.end ?? this.#end);
   }
 }

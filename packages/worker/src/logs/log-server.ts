@@ -1,18 +1,22 @@
-/** Serves `/logs` on a worker: a manager sends one request per link and gets lines until `end`. */
+/** Serves `/logs` on a worker: a manager sends a request and gets lines until `end`. */
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Link, LinkAcceptor, LinkReceiver } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
-import { logCreditSchema, logMessageCost, logRequestSchema } from "@skein/common/wire/log-messages";
+import {
+  LOG_TASKS_MAX,
+  type LogRequest,
+  type LogResponse,
+  logCreditSchema,
+  logMessageCost,
+  logRequestSchema,
+} from "@skein/common/wire/log-messages";
+import { LOG_REQUESTS_MAX } from "../limits.ts";
 import { AccessLogSession } from "./access-session.ts";
+import { BlockSender, type BlockSenderDeps } from "./block-sender.ts";
 import { LogSession, type LogSessionDeps } from "./log-session.ts";
 
-/** Log requests served at once; the next is refused with the reason. */
-const LOG_REQUESTS_MAX = 64;
-/** Tasks in one log request. */
-const LOG_TASKS_MAX = 1000;
-
-export interface LogServerDeps extends LogSessionDeps {
+export interface LogServerDeps extends LogSessionDeps, BlockSenderDeps {
   readonly log: Log;
   readonly metrics: Metrics;
 }
@@ -49,7 +53,10 @@ class Reader implements LinkReceiver {
   readonly #deps: LogServerDeps;
   readonly #onClose: () => void;
   #link: Link | undefined;
-  #session: LogSession | AccessLogSession | undefined;
+  readonly #sessions = new Set<LogSession | AccessLogSession>();
+  /** Present if the first request asked for blocks. */
+  #blocks: BlockSender | undefined;
+  #hasRequest = false;
   /** What is left of the manager's window. The last lines sent may take it below zero. */
   #credit = Number.POSITIVE_INFINITY;
 
@@ -65,20 +72,22 @@ class Reader implements LinkReceiver {
   message(bytes: Uint8Array): void {
     const link = this.#link;
     if (link === undefined) return;
-    if (this.#session !== undefined) return this.#addCredit(bytes);
+    const credit = decode(logCreditSchema, bytes);
+    if (credit.ok) return this.#addCredit(credit.value.credit);
+    if (this.#hasRequest && this.#blocks === undefined) return;
     const request = decode(logRequestSchema, bytes);
     if (!request.ok || request.value.taskIds.length > LOG_TASKS_MAX) {
       this.#deps.metrics.count("skein_frames_refused_total", 1, { path: "/logs" });
       const reason = request.ok ? `more than ${LOG_TASKS_MAX} tasks` : request.error.reason;
       return link.close(`not a log request: ${reason}`);
     }
-    this.#credit = request.value.window ?? Number.POSITIVE_INFINITY;
+    if (!this.#hasRequest) this.#credit = request.value.window ?? Number.POSITIVE_INFINITY;
+    this.#hasRequest = true;
+    if (request.value.blocks) return this.#serveBlocks(link, request.value);
     const Session = request.value.access === undefined ? LogSession : AccessLogSession;
-    this.#session = new Session(this.#deps, request.value, {
+    const session = new Session(this.#deps, request.value, {
       send: (message) => {
-        const encoded = encode(message);
-        this.#credit -= logMessageCost(encoded);
-        const isSent = link.send(encoded);
+        const isSent = this.#send(link, message);
         // The request is complete. The link sends what is queued before it closes.
         if (message.kind === "end") link.close("end of the logs");
         return isSent;
@@ -86,11 +95,13 @@ class Reader implements LinkReceiver {
       // Without credit the reader counts as full.
       queuedBytes: () => (this.#credit > 0 ? link.queuedBytes() : Number.POSITIVE_INFINITY),
     });
-    this.#session.start();
+    this.#sessions.add(session);
+    session.start();
   }
 
   closed(): void {
-    this.#session?.close();
+    for (const session of this.#sessions) session.close();
+    this.#blocks?.close();
     this.#onClose();
   }
 
@@ -98,10 +109,37 @@ class Reader implements LinkReceiver {
     this.#link?.close(reason);
   }
 
-  #addCredit(bytes: Uint8Array): void {
-    const message = decode(logCreditSchema, bytes);
-    if (!message.ok) return;
-    this.#credit += message.value.credit;
-    this.#session?.resume();
+  #serveBlocks(link: Link, request: LogRequest): void {
+    this.#blocks ??= new BlockSender(this.#deps, request, {
+      send: (message) => this.#send(link, message),
+      hasCredit: () => this.#credit > 0,
+      resume: () => this.#resume(),
+    });
+    const sender = this.#blocks;
+    const session = new LogSession(this.#deps, request, {
+      send: (message) => {
+        if (message.kind === "end") this.#sessions.delete(session);
+        return sender.send(message);
+      },
+      queuedBytes: () => sender.queuedBytes(),
+    });
+    this.#sessions.add(session);
+    session.start();
+  }
+
+  #send(link: Link, message: LogResponse): boolean {
+    const encoded = encode(message);
+    this.#credit -= logMessageCost(encoded);
+    return link.send(encoded);
+  }
+
+  #addCredit(credit: number): void {
+    this.#credit += credit;
+    if (this.#blocks === undefined) this.#resume();
+    else this.#blocks.resume();
+  }
+
+  #resume(): void {
+    for (const session of this.#sessions) session.resume();
   }
 }

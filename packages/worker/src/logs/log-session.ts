@@ -8,28 +8,27 @@
  * Invariants:
  *   H1. No line is left out or sent twice, however slow the reader is. If the file drops lines
  *       that the reader has yet to get, a line on stderr marks the gap.
- *   H2. Memory is bounded: one line and one chunk per stream, and what the link may queue.
+ *   H2. Memory is bounded: one block and one chunk per stream, and what the link may queue.
  */
+import { Heap } from "@skein/common/heap";
 import type { TaskId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
 import type { Instant } from "@skein/common/time";
 import type { LogMessage, LogRequest } from "@skein/common/wire/log-messages";
-import {
-  LOG_PAUSE_MS,
-  LOG_QUEUE_BYTES_MAX,
-  LOG_READ_BYTES,
-  LOG_TAIL_LINES_MAX,
-} from "../limits.ts";
-import { findLastLines, type LineOffsets } from "./last-lines.ts";
+import { LOG_PAUSE_MS, LOG_QUEUE_BYTES_MAX, LOG_READ_BYTES } from "../limits.ts";
 import type { LogCursor, LogCursorDeps, TimedLogLine } from "./log-cursor.ts";
 import { openLogCursor } from "./log-cursor.ts";
 import { OUTPUT_STREAMS, type OutputStreamName } from "./log-files.ts";
+import { findTaskTail } from "./task-tail.ts";
 
 /** How long a log request with `follow` waits for a task that this node does not know yet. */
 const LOG_APPEAR_MS = 5000;
 /** The smallest read size. With many streams, each gets smaller reads to bound memory. */
 const CHUNK_BYTES_MIN = 4096;
-const STREAMS_AT_FULL_CHUNK = 32;
+/** The chunks of all streams together. */
+const CHUNKS_BYTES_MAX = 32 * LOG_READ_BYTES;
+/** The largest read size for blocks, whose cost is mostly that of the reads. */
+const BLOCK_CHUNK_BYTES_MAX = 512 * 1024;
 
 export interface LogReader {
   /** False when the reader is gone. */
@@ -48,6 +47,12 @@ interface Target {
   readonly name: OutputStreamName;
 }
 
+interface NextLine {
+  readonly cursor: LogCursor;
+  readonly index: number;
+  at: number;
+}
+
 export class LogSession {
   readonly #deps: LogSessionDeps;
   readonly #request: LogRequest;
@@ -58,13 +63,13 @@ export class LogSession {
   #missing: Target[] = [];
   /** Streams that may have unread bytes. */
   readonly #unread = new Set<LogCursor>();
-  /** For `tail` without `follow`: where each stream stops, so that later output is excluded. */
-  readonly #ends = new Map<LogCursor, number>();
+  readonly #tasks: ReadonlySet<TaskId>;
+  /** Tasks whose output grew or ended since the last pump. */
+  readonly #grown = new Set<TaskId>();
   readonly #watch: { cancel(): void };
   #chunkBytes = LOG_READ_BYTES;
   /** A file is being opened or read. */
   #busy = false;
-  #grown = false;
   #closed = false;
   #timer: Timer | undefined;
 
@@ -72,6 +77,7 @@ export class LogSession {
     this.#deps = deps;
     this.#request = request;
     this.#reader = reader;
+    this.#tasks = new Set(request.taskIds);
     this.#began = deps.clock.now();
     this.#watch = deps.tailer.watch((task) => this.#grew(task));
   }
@@ -79,10 +85,9 @@ export class LogSession {
   start(): void {
     const wanted = OUTPUT_STREAMS.filter((name) => this.#request[name]);
     const targets = this.#request.taskIds.flatMap((task) => wanted.map((name) => ({ task, name })));
-    const share = Math.floor(
-      (LOG_READ_BYTES * STREAMS_AT_FULL_CHUNK) / Math.max(1, targets.length),
-    );
-    this.#chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(LOG_READ_BYTES, share));
+    const share = Math.floor(CHUNKS_BYTES_MAX / Math.max(1, targets.length));
+    const largest = this.#request.blocks ? BLOCK_CHUNK_BYTES_MAX : LOG_READ_BYTES;
+    this.#chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(largest, share));
     this.#busy = true;
     this.#open(targets, () =>
       this.#position(this.#request.taskIds, () => {
@@ -122,6 +127,7 @@ export class LogSession {
       else this.#cursors.push(cursor);
       if (cursor !== undefined) this.#unread.add(cursor);
       if (this.#request.reportsTrimmed) cursor?.begin();
+      if (this.#request.blocks) cursor?.readBlocks();
       this.#open(targets, done);
     });
   }
@@ -129,43 +135,29 @@ export class LogSession {
   /** Moves the cursors of each task to where `tail` and `since` begin. */
   #position(tasks: readonly TaskId[], done: () => void): void {
     if (this.#closed) return this.#release();
-    const [task, ...rest] = tasks;
-    if (task === undefined) return done();
-    const { since, tail } = this.#request;
-    const cursors = this.#cursors.filter((cursor) => cursor.task === task);
-    for (const cursor of cursors) if (since !== undefined) cursor.seek(cursor.marks().since(since));
-    if (tail === undefined) return this.#position(rest, done);
-    const count = Math.min(tail, LOG_TAIL_LINES_MAX);
-    this.#findLast(cursors, { count, found: [] }, () => this.#position(rest, done));
-  }
-
-  /** Finds the last `count` lines of a task across both its streams. */
-  #findLast(
-    cursors: readonly LogCursor[],
-    search: { readonly count: number; readonly found: LineOffsets[] },
-    done: () => void,
-  ): void {
-    if (this.#closed) return this.#release();
-    const { count, found } = search;
-    const cursor = cursors[found.length];
-    if (cursor === undefined) {
-      seekLatest(cursors, found, { count, since: this.#request.since });
-      if (!this.#request.follow) {
-        for (const [index, stream] of cursors.entries())
-          this.#ends.set(stream, found[index]?.end ?? 0);
-      }
+    const { since, tail, follow } = this.#request;
+    const seek = (cursor: LogCursor, offset: number): void =>
+      cursor.seek(Math.max(offset, since === undefined ? 0 : cursor.marks().since(since)));
+    if (tail === undefined) {
+      for (const cursor of this.#cursors) seek(cursor, 0);
       return done();
     }
-    const final = !this.#deps.tailer.grows(cursor.task);
-    findLastLines(cursor.file(), { count, final }, (lines) => {
-      found.push(lines);
-      this.#findLast(cursors, search, done);
+    const [task, ...rest] = tasks;
+    if (task === undefined) return done();
+    const cursors = this.#cursors.filter((cursor) => cursor.task === task);
+    findTaskTail(cursors, { count: tail, final: !this.#deps.tailer.grows(task) }, (tails) => {
+      for (const { cursor, start, end } of tails) {
+        seek(cursor, start);
+        // Output that is written while the tail is read is not part of it.
+        if (!follow) cursor.stopAt(end);
+      }
+      this.#position(rest, done);
     });
   }
 
   #grew(task: TaskId): void {
-    for (const cursor of this.#cursors) if (cursor.task === task) this.#unread.add(cursor);
-    this.#grown = true;
+    if (!this.#tasks.has(task)) return;
+    this.#grown.add(task);
     if (this.#busy || this.#reader.queuedBytes() > LOG_QUEUE_BYTES_MAX) return;
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -176,56 +168,57 @@ export class LogSession {
   #pump(): void {
     if (this.#closed) return this.#release();
     this.#busy = true;
-    this.#grown = false;
-    const missing = this.#missing;
-    this.#missing = [];
-    this.#open(missing, () => this.#fill([...this.#unread]));
+    const hasGrown = ({ task }: Target): boolean => this.#grown.has(task);
+    for (const cursor of this.#cursors) if (hasGrown(cursor)) this.#unread.add(cursor);
+    const appeared = this.#missing.filter(hasGrown);
+    this.#missing = this.#missing.filter((target) => !hasGrown(target));
+    this.#grown.clear();
+    this.#open(appeared, () => this.#fill([...this.#unread]));
   }
 
   #fill(cursors: LogCursor[]): void {
     if (this.#closed) return this.#release();
-    const cursor = cursors.shift();
-    if (cursor === undefined) {
-      this.#busy = false;
-      return this.#drain();
+    for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
+      this.#unread.delete(cursor);
+      if (cursor.line() !== undefined || cursor.isAtEnd()) continue;
+      return cursor.fill(this.#chunkBytes, () => this.#fill(cursors));
     }
-    // Remove the cursor before the read, so that growth during the read can add it again.
-    this.#unread.delete(cursor);
-    cursor.fill(this.#chunkBytes, () => this.#fill(cursors));
+    this.#busy = false;
+    this.#drain();
   }
 
   #drain(): void {
+    const heap = orderByTime(this.#cursors);
     for (;;) {
       if (this.#reader.queuedBytes() > LOG_QUEUE_BYTES_MAX) return this.#wait(LOG_PAUSE_MS);
-      const first = earliest(this.#cursors);
+      const first = heap.top();
       if (first === undefined) break;
-      if (!this.#sendBatch(first)) return this.close();
+      if (!this.#sendNext(first.cursor)) return this.close();
+      const line = first.cursor.line();
       // Read this stream's next line before choosing: it may be the earliest again.
-      if (first.line() === undefined) {
-        this.#unread.add(first);
+      if (line === undefined) {
+        this.#unread.add(first.cursor);
         return this.#pump();
       }
+      first.at = line.at;
+      heap.topChanged();
     }
-    if (this.#grown) return this.#pump();
+    if (this.#grown.size > 0) return this.#pump();
     this.#endIfComplete();
   }
 
-  /** Sends the cursor's consecutive lines that share one time. False if the reader is gone. */
-  #sendBatch(cursor: LogCursor): boolean {
-    const at = cursor.line()?.at;
-    for (let line = cursor.line(); line !== undefined && line.at === at; line = cursor.line()) {
-      if (this.#reader.queuedBytes() > LOG_QUEUE_BYTES_MAX) return true;
-      const isLate = line.offset >= (this.#ends.get(cursor) ?? Number.POSITIVE_INFINITY);
-      const isWanted = !isLate && this.#isWanted(line);
-      if (isWanted && !this.#reader.send(toMessage(cursor, line))) return false;
-      cursor.take();
-    }
+  /** False if the reader is gone. */
+  #sendNext(cursor: LogCursor): boolean {
+    const { since = 0, until = Number.POSITIVE_INFINITY } = this.#request;
+    const line = cursor.line();
+    if (line === undefined) return true;
+    // A gap that begins before `since` reaches into the wanted lines.
+    const at = line.isGap ? Math.max(line.at, since) : line.at;
+    const isWanted = at >= since && at <= until;
+    if (isWanted && !this.#reader.send(toMessage(cursor, line, at))) return false;
+    if (line.at > until) cursor.stopAfter(until);
+    cursor.take();
     return true;
-  }
-
-  #isWanted(line: TimedLogLine): boolean {
-    const { since, until } = this.#request;
-    return (since === undefined || line.at >= since) && (until === undefined || line.at <= until);
   }
 
   #wait(pauseMs: number): void {
@@ -234,7 +227,7 @@ export class LogSession {
 
   #wake(): void {
     this.#timer = undefined;
-    if (this.#grown) this.#pump();
+    if (this.#grown.size > 0) this.#pump();
     else this.#drain();
   }
 
@@ -251,42 +244,22 @@ export class LogSession {
   }
 }
 
-function earliest(cursors: readonly LogCursor[]): LogCursor | undefined {
-  let first: LogCursor | undefined;
-  let at = Number.POSITIVE_INFINITY;
+/** The cursors that have a line. Equal times keep the order of the streams. */
+function orderByTime(cursors: readonly LogCursor[]): Heap<NextLine> {
+  const items: NextLine[] = [];
   for (const cursor of cursors) {
-    const line = cursor.line();
-    if (line === undefined || line.at >= at) continue;
-    first = cursor;
-    at = line.at;
+    const at = cursor.line()?.at;
+    if (at !== undefined) items.push({ cursor, at, index: items.length });
   }
-  return first;
+  return new Heap(items, (a, b) => (a.at === b.at ? a.index < b.index : a.at < b.at));
 }
 
-/** Moves the cursors to the latest `count` lines of all streams together. */
-function seekLatest(
-  cursors: readonly LogCursor[],
-  found: readonly LineOffsets[],
-  wanted: { readonly count: number; readonly since: number | undefined },
-): void {
-  const lines = cursors.flatMap((cursor, index) =>
-    (found[index]?.starts ?? []).map((start) => ({ index, start, at: cursor.markAt(start).at })),
-  );
-  // Stable: equal times keep the order of the streams, and of the lines within one.
-  const latest = lines.toSorted((a, b) => a.at - b.at).slice(-wanted.count);
-  for (const [index, cursor] of cursors.entries()) {
-    const own = wanted.count === 0 ? [] : latest.filter((line) => line.index === index);
-    const from = own.find((line) => wanted.since === undefined || line.at >= wanted.since);
-    cursor.seek(from?.start ?? found[index]?.end ?? 0);
-  }
-}
-
-function toMessage(cursor: LogCursor, line: TimedLogLine): LogMessage {
+function toMessage(cursor: LogCursor, line: TimedLogLine, at: number): LogMessage {
   return {
     kind: "line",
     taskId: cursor.task,
     stream: line.isGap ? "stderr" : cursor.name,
-    atNs: `${line.at}000000`,
+    atNs: `${at}000000`,
     line: line.bytes,
     ...(line.isGap ? { notice: "lost" } : { offset: line.offset }),
     ...(line.partial ? { partial: true } : {}),

@@ -10,6 +10,7 @@ import { setDiskFailed } from "@skein/common/system/fs/slow-disk";
 import { AuditTrail, readAuditLog } from "@skein/common/system/http/audit-trail";
 import { inflateMessage } from "@skein/common/system/link/deflate";
 import { createTlsNetwork } from "@skein/common/system/link/tls-network";
+import { PatternThread } from "@skein/common/system/pattern-thread";
 import { findBootId } from "@skein/common/system/process/boot-id";
 import { systemRandom } from "@skein/common/system/system-random";
 import { mergeMetricsTexts } from "@skein/common/system/telemetry/metrics";
@@ -242,6 +243,7 @@ function createWorker(
     disk: createFileDisk(stateDir),
     network: reach.network,
     inflate: inflateMessage,
+    matcher: new PatternThread(clock),
     ...connectToNetworkPlane({ ...planes, engine, attachments: overlays }, fatal),
     ...(overlays && { attachments: overlays.client }),
     ...(keptFiles && { keptFiles }),

@@ -6,7 +6,7 @@ import type { ApiClient } from "../../api/client.ts";
 import { LOG_TAIL_TIMEOUT_MS, TOP_REFRESH_MS } from "../../limits.ts";
 import { killNode, startNode } from "../../local/nodes.ts";
 import { renderLine } from "../../output/terminal.ts";
-import { streamLogs } from "../service/logs.ts";
+import { streamLogs } from "../service/log-streams.ts";
 import { applyUpdateFlags } from "../service/service.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { callRoute, connectApi, updateSpec } from "../shared/requests.ts";

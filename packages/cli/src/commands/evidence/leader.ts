@@ -2,7 +2,7 @@
 import { LOG_MASKED_PARAMETER } from "@skein/common/api/log-frame";
 import type { TimelineEntry } from "@skein/common/api/skein-responses";
 import type { ApiClient } from "../../api/client.ts";
-import { streamLogs } from "../service/logs.ts";
+import { streamLogs } from "../service/log-streams.ts";
 import { callRoute } from "../shared/requests.ts";
 import { formatTimedLines, type TimedText } from "./format.ts";
 import { LOG_LINES_MAX, type LogText } from "./node-files.ts";

@@ -12,7 +12,8 @@ import { LOG_TAIL_TIMEOUT_MS } from "../../limits.ts";
 import { removeColours } from "../../output/terminal.ts";
 import { listTasks } from "../shared/requests.ts";
 import { colours, print, printNotice } from "../shared/target.ts";
-import { isNotice, streamLogs } from "./logs.ts";
+import { streamLogs } from "./log-streams.ts";
+import { isNotice } from "./logs.ts";
 
 /** Enough for a Node.js error and its stack of ten calls. */
 const LINES = 20;

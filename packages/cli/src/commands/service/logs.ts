@@ -1,20 +1,25 @@
 /** `skein logs` and `skein service logs`: what tasks print, each line with its task and node. */
 
-import { once, setMaxListeners } from "node:events";
-import { text } from "node:stream/consumers";
-import { setFlagsFromString } from "node:v8";
+import { setMaxListeners } from "node:events";
 import { errorMessage } from "@skein/common/error-message";
-import { escapeJsonText } from "@skein/common/json";
+import type { LinePattern } from "@skein/common/io/line-matcher";
 import { InvalidArgumentError } from "commander";
-import { type ApiClient, parseErrorMessage } from "../../api/client.ts";
-import { readLogLines, type TaskLogLine, withRequestTime } from "../../api/log-frames.ts";
+import type { ApiClient } from "../../api/client.ts";
+import { CUT_TAIL_LINES, markCutTails } from "../../api/cut-tails.ts";
+import { type LogBlockBatch, toLogBlock } from "../../api/log-blocks.ts";
+import { type TaskLogLine, withRequestTime } from "../../api/log-frames.ts";
 import { mergeLogs } from "../../api/merge-logs.ts";
-import { escapeLine, renderLine, renderProgramLine } from "../../output/terminal.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { parseCountFlag, parseTimeFlag } from "../shared/flag-parsers.ts";
-import { connectApi, listTasks, toCommandError } from "../shared/requests.ts";
-import { CommandError, colours, type GlobalFlags, orFail } from "../shared/target.ts";
-import { expandStack, fetchTaskNames } from "../shared/tasks.ts";
+import { connectApi } from "../shared/requests.ts";
+import { CommandError, type GlobalFlags } from "../shared/target.ts";
+import { expandStack } from "../shared/tasks.ts";
+import { LogPrinter } from "./log-printer.ts";
+import { LogSearch } from "./log-search.ts";
+import { type LogStreamOptions, openLogBlocks, streamLogBatches } from "./log-streams.ts";
+
+/** Names in one request. With a pattern, they must fit into 16 KiB of headers. */
+const REQUEST_NAMES_MAX = 100;
 
 interface LogFlags extends GlobalFlags {
   readonly follow?: boolean;
@@ -63,8 +68,6 @@ function parseLogTime(value: string): string {
 }
 
 function parsePattern(value: string): RegExp {
-  // V8 then finishes a match that backtracks too much with its linear-time engine, where it can.
-  setFlagsFromString("--enable-experimental-regexp-engine-on-excessive-backtracks");
   try {
     return new RegExp(value);
   } catch (error) {
@@ -76,30 +79,66 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   const what = `show the logs of ${[given].flat().join(", ")}`;
   const query = buildLogQuery(flags, what);
   const api = await connectApi(flags, what);
-  const names = new Set<string>();
-  for (const name of [given].flat()) {
-    for (const one of await expandStack(api, name, what)) names.add(one);
-  }
-  const show =
-    flags.raw === true || flags.json === true || flags.access === true
-      ? undefined
-      : await createPrefixer(api);
-  const pattern = flags.grep && new RegExp(flags.grep, flags.ignoreCase === true ? "i" : "");
+  const { follow = false, json = false, timestamps = false, access = false } = flags;
+  const pattern = flags.grep && {
+    source: flags.grep.source,
+    ignoreCase: flags.ignoreCase === true,
+  };
+  const hasPrefix = flags.raw !== true && !json && !access;
+  const printer = new LogPrinter(api, { json, timestamps, hasPrefix });
+  // The progress line would mix with the output of a pager, or of any later command of a pipe.
+  const search = pattern && new LogSearch(pattern, what, !follow && process.stdout.isTTY === true);
   const stop = new AbortController();
   setMaxListeners(0, stop.signal);
-  const streams = [...names].map(async function* (name) {
-    for await (const line of streamLogs(api, name, { query, what, signal: stop.signal })) {
-      if (!isAboutMissingOutput(line) && pattern?.test(line.text) === false) continue;
-      yield flags.access === true ? withRequestTime(line) : line;
-    }
-  });
   try {
-    for await (const lines of mergeLogs(streams, { follow: flags.follow === true })) {
-      for (const line of lines) await printLine(line, flags, (await show?.(line)) ?? "");
+    const names = [...new Set([given].flat())];
+    const options = { query, what, pattern, signal: stop.signal };
+    const opened = await (access ? openLineStreams : openStreams)(api, names, options);
+    const mayBeCut = Number(flags.tail) > CUT_TAIL_LINES;
+    const marked = mayBeCut ? opened.map(markCutTails) : opened;
+    const streams = marked.map((stream) => search?.filter(stream) ?? stream);
+    for await (const blocks of mergeLogs(streams, { follow })) {
+      if (blocks.length > 0) search?.hideProgress();
+      await printer.print(blocks);
     }
   } finally {
     stop.abort();
+    search?.close();
   }
+}
+
+async function openStreams(
+  api: ApiClient,
+  names: readonly string[],
+  options: LogStreamOptions & { readonly pattern: LinePattern | undefined },
+): Promise<readonly AsyncIterable<LogBlockBatch>[]> {
+  const streams: AsyncIterable<LogBlockBatch>[] = [];
+  for (let at = 0; at < names.length; at += REQUEST_NAMES_MAX) {
+    const some = names.slice(at, at + REQUEST_NAMES_MAX);
+    const blocks = await openLogBlocks(api, some, options);
+    streams.push(...(blocks === undefined ? await openLineStreams(api, some, options) : [blocks]));
+  }
+  return streams;
+}
+
+/** Docker's format needs a request for each service. It serves access logs, and older managers. */
+async function openLineStreams(
+  api: ApiClient,
+  given: readonly string[],
+  { query, what, signal }: LogStreamOptions,
+): Promise<readonly AsyncIterable<LogBlockBatch>[]> {
+  const names = new Set<string>();
+  for (const name of given) {
+    for (const one of await expandStack(api, name, what)) names.add(one);
+  }
+  const isAccessLog = "access" in query;
+  const all = { timestamps: "1", positions: "1", ...(!isAccessLog && { deleted: "1" }), ...query };
+  const options = { query: all, what, ...(signal && { signal }) };
+  return [...names].map(async function* (name) {
+    for await (const lines of streamLogBatches(api, name, options)) {
+      yield { blocks: (isAccessLog ? lines.map(withRequestTime) : lines).map(toLogBlock) };
+    }
+  });
 }
 
 function buildLogQuery(flags: LogFlags, what: string): Record<string, string> {
@@ -114,12 +153,10 @@ function buildLogQuery(flags: LogFlags, what: string): Record<string, string> {
   }
   return {
     follow: follow ? "1" : "0",
-    timestamps: "1",
-    positions: "1",
     tail: String(flags.tail ?? "all"),
     ...(since !== undefined && { since }),
     ...(until !== undefined && { until }),
-    ...(access ? { access: "1" } : { deleted: "1" }),
+    ...(access && { access: "1" }),
   };
 }
 
@@ -131,105 +168,4 @@ export function isNotice({ taskId, time }: TaskLogLine): boolean {
 /** True for every line that no filter may drop. */
 export function isAboutMissingOutput(line: TaskLogLine): boolean {
   return line.notice !== undefined || isNotice(line);
-}
-
-/** A terminal shows a line's colours and obeys nothing else. A pipe gets the program's bytes. */
-function renderLogText(line: TaskLogLine, isTerminal: boolean): string | Uint8Array {
-  if (isNotice(line)) return renderLine(line.text);
-  if (isTerminal) return renderProgramLine(line.text);
-  // Only a manager's notice about a node can hold a line break.
-  return line.bytes ?? line.text.replaceAll("\n", "\\n");
-}
-
-async function printLine(line: TaskLogLine, flags: LogFlags, prefix: string): Promise<void> {
-  const isJson = flags.json === true;
-  const to = line.stream === "stderr" && !isJson ? process.stderr : process.stdout;
-  const when = flags.timestamps === true ? `${line.time} ` : "";
-  const head = isJson ? "" : `${when}${prefix}`;
-  const text = isJson
-    ? escapeJsonText(JSON.stringify({ ...line, bytes: undefined, range: undefined }))
-    : renderLogText(line, to.isTTY === true);
-  const whole =
-    typeof text === "string"
-      ? `${head}${text}\n`
-      : Buffer.concat([Buffer.from(head), text, Buffer.from("\n")]);
-  // A paused pager must slow the stream down, and not fill this process.
-  if (!to.write(whole)) await once(to, "drain");
-}
-
-interface LogStreamOptions {
-  readonly query: Readonly<Record<string, string>>;
-  readonly what: string;
-  /** The idle timeout. A value of 0 disables it. */
-  readonly timeoutMs?: number;
-  readonly signal?: AbortSignal;
-  /** Called when a manager has accepted the request. */
-  readonly onOpen?: () => void;
-}
-
-/** A task's id, its short id, or a name such as "web.1" or "agent.worker-2". */
-const MAYBE_TASK = /^[a-z0-9]{12,25}$|\./;
-/** If nothing has such a name, the error speaks of a task. */
-const LIKELY_TASK = /^[a-z0-9]{25}$|\.\d+$/;
-
-/** Streams the log of a service or a task. A service named like a task, "php8.2", wins. */
-export async function* streamLogs(
-  api: ApiClient,
-  name: string,
-  { query, what, onOpen, ...waiting }: LogStreamOptions,
-): AsyncGenerator<TaskLogLine> {
-  const params = { stdout: "1", stderr: "1", details: "1", framed: "1", ...query };
-  const isAccessLog = "access" in query;
-  const kinds = MAYBE_TASK.test(name) && !isAccessLog ? ["services", "tasks"] : ["services"];
-  const errors: CommandError[] = [];
-  for (const kind of kinds) {
-    const path = `/${kind}/${encodeURIComponent(name)}/logs`;
-    const request = { method: "GET", path, query: params, timeoutMs: 0, ...waiting } as const;
-    const response = await api.stream(request);
-    if (!response.ok) throw toCommandError(response.error, what);
-    const status = response.value.statusCode ?? 0;
-    if (status === 200) {
-      onOpen?.();
-      return orFail(yield* readLogLines(response.value), what);
-    }
-    const error = { status, message: parseErrorMessage(await text(response.value), status) };
-    if (status !== 404) throw toCommandError(error, what);
-    errors.push(toCommandError(error, what));
-  }
-
-  if (!LIKELY_TASK.test(name)) throw errors[0];
-  if (!isAccessLog) throw errors[1];
-  throw new CommandError(`Cannot ${what}: only a service has an access log\nRun: skein service ls`);
-}
-
-/**
- * Makes prefixes like "web.1@worker-2 | ". A task is looked up when its first line arrives. Another
- * task of the same slot and node also gets part of its id: "web.1.4lut@worker-2 | ".
- */
-async function createPrefixer(api: ApiClient): Promise<(line: TaskLogLine) => Promise<string>> {
-  let names = await fetchTaskNames(api);
-  const known = new Map<string, string>();
-  let width = 0;
-  const taken = new Set<string>();
-  const add = (taskId: string, name: string, node: string): void => {
-    const suffix = taken.has(`${name}@${node}`) ? `.${taskId.slice(0, 4)}` : "";
-    taken.add(`${name}@${node}`);
-    known.set(taskId, `${name}${suffix}@${node}`);
-  };
-  return async ({ taskId, deletedTask }) => {
-    if (!known.has(taskId) && deletedTask !== undefined) {
-      const [name = "", node = ""] = deletedTask.split("@");
-      add(taskId, name, node);
-    }
-    if (!known.has(taskId)) {
-      names = await fetchTaskNames(api);
-      for (const task of await listTasks(api, [`id=${taskId}`], "look up tasks")) {
-        if (task.ID === taskId) add(taskId, names.task(task), names.node(task));
-      }
-      if (!known.has(taskId)) known.set(taskId, taskId.slice(0, 12));
-    }
-    const text = escapeLine(known.get(taskId) ?? "");
-    width = Math.max(width, text.length);
-    return renderLine(colours.cyan(`${text.padEnd(width)} | `));
-  };
 }

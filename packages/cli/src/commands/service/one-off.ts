@@ -19,7 +19,7 @@ import {
   listTasks,
 } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, printNotice } from "../shared/target.ts";
-import { streamLogs } from "./logs.ts";
+import { streamLogs } from "./log-streams.ts";
 import { buildOneOffSpec, listNamedVolumeMounts } from "./one-off-spec.ts";
 
 interface OneOffFlags extends GlobalFlags {

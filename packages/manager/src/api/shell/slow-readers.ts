@@ -18,6 +18,7 @@ export const SLOW_READERS_POLL_MS = 1000;
 export const STREAM_ROUTES: ReadonlySet<RouteName> = new Set([
   "service-logs",
   "task-logs",
+  "skein-logs",
   "container-logs",
   "container-stats",
   "events",

@@ -12,12 +12,12 @@
  */
 
 import { must } from "@skein/common/assert";
+import { Heap } from "@skein/common/heap";
 import { toNodeLabelName } from "@skein/common/model/constraint";
 import type { Node } from "@skein/common/model/node";
 import type { TaskSpec } from "@skein/common/model/service";
 import { getNodeAttribute, getNodeLabel } from "./constraint.ts";
 import type { NodeCandidate } from "./filter.ts";
-import { Heap } from "./heap.ts";
 
 export interface SpreadBranch {
   readonly value: string;

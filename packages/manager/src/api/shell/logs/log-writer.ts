@@ -10,12 +10,10 @@ import { type CopiedLogLines, readCopiedLines } from "../../../log-copies/copied
 import { LOG_BATCH_BYTES } from "../../limits.ts";
 import type { ApiBackend } from "../backend.ts";
 import type { ApiAdmissionBudget } from "../budget.ts";
-import { WorkerLogStream } from "./worker-logs.ts";
+import type { BlockFormatter } from "./log-formats.ts";
+import { type LogEnd, WorkerLogStream } from "./worker-logs.ts";
 
-/**
- * Log bytes that all nodes together may send ahead of one reader. It allows about 2,000 lines per
- * round trip.
- */
+/** Log bytes that all nodes together may send ahead of one reader. */
 const LOG_WINDOW_BYTES = 512 * 1024;
 /** The smallest share of that window that one node gets. */
 const LOG_NODE_WINDOW_BYTES_MIN = 16 * 1024;
@@ -27,7 +25,6 @@ export interface NodeLogSource {
   readonly request: LogRequest;
   /** How many nodes share the reader's window. */
   readonly nodes: number;
-  readonly format: LogLineFormatter;
 }
 
 export class LogResponseWriter {
@@ -47,43 +44,75 @@ export class LogResponseWriter {
   }
 
   /** Copies a node's log. Resolves to why it is incomplete, unless the client has left. */
-  async copy({ nodeId, request, nodes, format }: NodeLogSource): Promise<string | undefined> {
+  async copy(source: NodeLogSource & { format: LogLineFormatter }): Promise<string | undefined> {
     if (this.#response.destroyed) return undefined;
+    const end = await this.forward(this.open(source), (lines) => this.write(lines, source.format));
+    return end?.failure;
+  }
+
+  /** Dials a node. Pass the result to `forward`. */
+  open({ nodeId, request, nodes }: NodeLogSource): WorkerLogStream {
     const window = Math.max(LOG_NODE_WINDOW_BYTES_MIN, Math.floor(LOG_WINDOW_BYTES / nodes));
     const source = new WorkerLogStream(this.#backend, nodeId, { ...request, window });
     this.#sources.add(source);
+    return source;
+  }
+
+  /** Passes a node's lines to `write`. Resolves to their end, unless the client has left. */
+  async forward(
+    source: WorkerLogStream,
+    write: (lines: readonly LogLine[]) => Promise<unknown>,
+  ): Promise<LogEnd | undefined> {
     try {
-      for (;;) {
+      while (this.#isOpen()) {
         await source.filled();
-        if (!(await this.#writable())) return undefined;
+        if (!(await this.#writable())) break;
         const { lines, end } = source.take();
-        if (lines.length > 0) this.#response.write(Buffer.concat(lines.map(format)));
-        if (end !== undefined) return end.failure;
+        if (lines.length > 0) await write(lines);
+        if (end !== undefined) return end;
       }
+      return undefined;
     } finally {
       this.#sources.delete(source);
       source.close("no longer wanted");
     }
   }
 
-  /** Writes lines that are in memory already. Resolves to false if the client has left. */
-  async write(lines: readonly LogLine[], format: LogLineFormatter): Promise<boolean> {
-    for (let at = 0; at < lines.length; ) {
-      if (!(await this.#writable())) return false;
-      const frames: Uint8Array[] = [];
-      for (let bytes = 0, line = lines[at]; line && bytes < LOG_BATCH_BYTES; line = lines[at]) {
-        const frame = format(line);
-        frames.push(frame);
-        bytes += frame.length;
-        at += 1;
-      }
-      this.#response.write(Buffer.concat(frames));
-    }
-    return !this.#response.destroyed;
+  /** The requests to nodes that have not ended. */
+  countRequests(): number {
+    return [...this.#sources].reduce((sum, source) => sum + source.countRequests(), 0);
   }
 
-  #writable(): Promise<boolean> {
-    return this.#budget.writable("log lines", this.#response);
+  /** Writes lines that are in memory already. Resolves to false if the client has left. */
+  write(lines: readonly LogLine[], format: LogLineFormatter): Promise<boolean> {
+    return this.writeBlocks(lines, (line) => [format(line)]);
+  }
+
+  /** Like `write`, for blocks that may have many frames. */
+  async writeBlocks(blocks: readonly LogLine[], format: BlockFormatter): Promise<boolean> {
+    if (blocks.length > 0 && !(await this.#writable())) return false;
+    let frames: Uint8Array[] = [];
+    let bytes = 0;
+    for (const block of blocks) {
+      for (const frame of format(block)) {
+        frames.push(frame);
+        bytes += frame.length;
+        if (bytes < LOG_BATCH_BYTES) continue;
+        this.#response.write(Buffer.concat(frames));
+        [frames, bytes] = [[], 0];
+        if (!(await this.#writable())) return false;
+      }
+    }
+    if (bytes > 0) this.#response.write(Buffer.concat(frames));
+    return this.#isOpen();
+  }
+
+  async #writable(): Promise<boolean> {
+    return (await this.#budget.writable("log lines", this.#response)) && this.#isOpen();
+  }
+
+  #isOpen(): boolean {
+    return !this.#response.destroyed && !this.#response.writableEnded;
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * One request to a node for log lines: the output of its tasks, or its access log. Messages wait
+ * One link to a node for log lines: the output of its tasks, or its access log. Messages wait
  * here undecoded until they are taken.
  *
  * Invariants:
@@ -8,9 +8,15 @@
  *   W2. The end is reported after every line that arrived before it.
  */
 import type { LogLine } from "@skein/common/api/log-frame";
+import { unreachable } from "@skein/common/assert";
 import type { Link } from "@skein/common/io/network";
 import { decode, encode } from "@skein/common/wire/codec";
-import { type LogRequest, logMessageCost, logMessageSchema } from "@skein/common/wire/log-messages";
+import {
+  type LogRequest,
+  type LogResponse,
+  logMessageCost,
+  logMessageSchema,
+} from "@skein/common/wire/log-messages";
 import { LOG_BATCH_BYTES } from "../../limits.ts";
 import type { ApiBackend } from "../backend.ts";
 
@@ -21,8 +27,15 @@ export const LOG_OPEN_TIMEOUT_MS = 5000;
 
 export interface LogLineBatch {
   readonly lines: readonly LogLine[];
-  /** Present after the last line. `failure` says why the log is incomplete. */
-  readonly end: { readonly failure: string | undefined } | undefined;
+  /** Present after the last line. */
+  readonly end: LogEnd | undefined;
+}
+
+export interface LogEnd {
+  /** Why the log is incomplete. */
+  readonly failure: string | undefined;
+  /** The node is there, but has given up the search. */
+  readonly isGivenUp?: true;
 }
 
 type Deps = Pick<ApiBackend, "dialLogs" | "metrics">;
@@ -35,6 +48,9 @@ export class WorkerLogStream {
   #inboxBytes = 0;
   /** What was taken since the last credit. */
   #takenBytes = 0;
+  /** Requests whose end has not been taken. */
+  #requests = 1;
+  #nodeKnowsBlocks = false;
   #link: Link | undefined;
   #failure: string | undefined;
   #wake: (() => void) | undefined;
@@ -58,6 +74,19 @@ export class WorkerLogStream {
     if (this.#dial === undefined) this.#fail("it was removed from the cluster");
   }
 
+  /** Makes a further request with `follow` on this link. False if that needs a new link. */
+  add(request: LogRequest): boolean {
+    const isOpen = this.#requests > 0 && this.#failure === undefined;
+    if (!isOpen || !this.#nodeKnowsBlocks || !request.follow) return false;
+    this.#requests += 1;
+    this.#link?.send(encode(request));
+    return true;
+  }
+
+  countRequests(): number {
+    return this.#requests;
+  }
+
   /** Resolves when `take` has lines or the end. Without `follow`, a silent node is given up. */
   async filled(): Promise<void> {
     if (this.#inbox.length > 0 || this.#failure !== undefined) return;
@@ -78,8 +107,8 @@ export class WorkerLogStream {
       bytes += logMessageCost(next);
       const message = decode(logMessageSchema, next);
       if (!message.ok) this.#countBadFrame();
-      else if (message.value.kind === "end") return { lines, end: { failure: undefined } };
-      else lines.push(message.value);
+      const end = message.ok ? this.#read(message.value, lines) : undefined;
+      if (end !== undefined) return { lines, end };
     }
     this.#release(bytes);
     const failure = this.#inbox.length === 0 ? this.#failure : undefined; // W2
@@ -92,6 +121,25 @@ export class WorkerLogStream {
     this.#link?.resume();
     this.#link?.close(reason);
     this.#dial?.cancel();
+  }
+
+  /** Adds the message's lines to `lines`. Returns the end, if it is the last message. */
+  #read(message: LogResponse, lines: LogLine[]): LogEnd | undefined {
+    switch (message.kind) {
+      case "line":
+        return void lines.push(message);
+      case "blocks":
+        this.#nodeKnowsBlocks = true;
+        for (const block of message.blocks) lines.push(block);
+        return undefined;
+      case "end":
+        this.#requests -= 1;
+        return this.#requests === 0 ? { failure: undefined } : undefined;
+      case "failed":
+        return { failure: message.reason, isGivenUp: true };
+      default:
+        return unreachable(message);
+    }
   }
 
   #release(bytes: number): void {

@@ -21,6 +21,19 @@ export class Heap<Item> {
     return this.#items[0];
   }
 
+  add(item: Item): void {
+    const items = this.#items;
+    let hole = items.length;
+    while (hole > 0) {
+      const parentIndex = (hole - 1) >> 1;
+      const parent = items[parentIndex];
+      if (parent === undefined || !this.#before(item, parent)) break;
+      items[hole] = parent;
+      hole = parentIndex;
+    }
+    items[hole] = item;
+  }
+
   /** Restores the heap order after the top item has changed. */
   topChanged(): void {
     this.#sink(0);

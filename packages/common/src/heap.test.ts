@@ -31,4 +31,17 @@ describe("Heap", () => {
       }),
     );
   });
+
+  it("gives added items back in order", () => {
+    fc.assert(
+      fc.property(fc.array(fc.nat(9)), (keys) => {
+        const heap = new Heap<Item>([], before);
+        for (const [id, key] of keys.entries()) heap.add({ key, id });
+        for (const key of keys.toSorted()) {
+          expect(heap.top()?.key).to.equal(key);
+          heap.removeTop();
+        }
+      }),
+    );
+  });
 });

@@ -1,0 +1,27 @@
+/** Marks a tail that a node may have cut without a word. */
+import { formatLogGap } from "@skein/common/api/log-frame";
+import type { LogBlockBatch, TaskLogBlock } from "./log-blocks.ts";
+
+/** The longest tail of an access log, and of a task on a node of 0.16.0. */
+export const CUT_TAIL_LINES = 100_000;
+
+const CAUSE =
+  "older lines may be missing, because --tail gets at most 100,000 lines of an access log, " +
+  "or from a node of 0.16.0";
+
+/** Such lines come one to a block, and without an offset. Call it before any filter. */
+export async function* markCutTails(
+  stream: AsyncIterable<LogBlockBatch>,
+): AsyncGenerator<LogBlockBatch> {
+  const counts = new Map<string, number>();
+  const mark = (block: TaskLogBlock): readonly TaskLogBlock[] => {
+    if ((block.offset ?? block.notice ?? block.deletedTask) !== undefined) return [block];
+    const key = `${block.nodeId} ${block.taskId}`;
+    const count = (counts.get(key) ?? 0) + 1;
+    counts.set(key, count);
+    if (count !== CUT_TAIL_LINES) return [block];
+    return [block, { ...block, stream: "stderr", notice: "lost", line: formatLogGap(CAUSE) }];
+  };
+  for await (const { blocks, watermark } of stream)
+    yield { blocks: blocks.flatMap(mark), watermark };
+}
