@@ -22,6 +22,7 @@ const PROGRAMS = {
   "worker/dist/keeper": "packages/worker/src/planes/links/keeper-main.ts",
   "worker/dist/password-thread":
     "packages/worker/src/dataplane/shell/passwords/password-thread-main.ts",
+  "worker/dist/file-thread": "packages/worker/src/bundles/file-thread-main.ts",
   "worker/dist/stop-tasks": "packages/worker/src/engine/stop-tasks-main.ts",
   "worker/dist/upgrade": "packages/worker/src/upgrade/upgrade-main.ts",
   "worker/dist/builder": "packages/worker/src/builder/builder-main.ts",

@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { fieldAt, textAt } from "@skein/cli/api/json-path";
 import { API_ROUTES } from "@skein/common/api/routes";
 import { must } from "@skein/common/assert";
-import { appendTarEntry, createTarStream } from "@skein/common/system/bundle/pack";
+import { packDirectory } from "@skein/common/system/bundle/pack";
 import {
   createSealedFileKey,
   deriveSealedFileKey,
@@ -28,7 +28,7 @@ interface Compared {
   readonly body?: unknown;
 }
 
-const ENTRY = { kind: "file", path: "a", bytes: 4, isExecutable: false } as const;
+const ENTRY = { kind: "file", path: "a", bytes: 0, isExecutable: false } as const;
 
 describe("the API at a follower", function () {
   this.timeout(180_000);
@@ -59,9 +59,7 @@ describe("the API at a follower", function () {
       body: { Cmd: ["true"] },
     });
     const { header, key } = await createSealedFileKey("passphrase");
-    const archive = await buffer(
-      createTarStream((pack) => appendTarEntry(pack, ENTRY, Buffer.from("text"))),
-    );
+    const archive = await buffer(packDirectory("/", [ENTRY]));
     known = {
       ids: {
         NODE: textAt(task, "NodeID"),

@@ -11,6 +11,7 @@ import { readBlocks, toBlocks } from "@skein/common/system/fs/blocks";
 import { encodeFileName, listFileNames, readLinkTarget } from "@skein/common/system/fs/file-names";
 import type { Pack } from "@skein/common/system/fs/tar";
 import { addTarEntry } from "@skein/common/system/fs/tar-entry";
+import { stampFile } from "../local/file-stamp.ts";
 import { readTextFile } from "../read-text.ts";
 import { generateNodeDockerfile, NODE_APP_IGNORE_PATTERNS } from "./node-app.ts";
 
@@ -36,11 +37,6 @@ interface Entry {
   readonly stats: fs.Stats;
 }
 
-/**
- * A file may change again within one tick of its timestamps, which is 2 s on FAT. As in Git's
- * index, the timestamps of a younger file therefore prove nothing.
- */
-const STAMP_AGE_MS_MIN = 3000;
 /** Up to this size, a stream costs more than the file's bytes. */
 const SMALL_FILE_BYTES_MAX = 1024 * 1024;
 
@@ -76,7 +72,8 @@ export function readBuildContext(
   }
   const stamps = new Map<string, string>();
   const missing = entries.filter((entry) => {
-    const stamp = kept && stampFile(entry);
+    const plain = kept && stampFile(entry.name, entry.stats);
+    const stamp = plain && hashCacheKey(plain);
     if (stamp) stamps.set(entry.name, stamp);
     if (kept?.has(stamp)) return false;
     // A key file is not kept, so every build finds it and warns.
@@ -92,13 +89,6 @@ export function readBuildContext(
       }),
     );
   return { dockerfile, isGenerated: written === undefined, bytes, entries, archive };
-}
-
-/** Changes whenever the file does. No program can set the ctime back. */
-function stampFile({ name, stats }: Entry): string | undefined {
-  const { ino, size, mode, mtimeMs, ctimeMs } = stats;
-  if (!stats.isFile() || Math.max(mtimeMs, ctimeMs) > Date.now() - STAMP_AGE_MS_MIN) return;
-  return hashCacheKey(name, ino, size, mode, mtimeMs, ctimeMs);
 }
 
 function addText(pack: Pack, name: string, text: string): Promise<void> {

@@ -1,5 +1,4 @@
 /** What a task's copy of a bundle holds. */
-import type { BundleEntry } from "./archive-rules.ts";
 import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "./limits.ts";
 
 /**
@@ -8,9 +7,10 @@ import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "./limits.ts";
  */
 export const BUNDLE_PACKAGE_PATH = /(^|\/)node_modules\/([^.@]|@[^/]+\/|\.pnpm(\/|$))/;
 
-/** Whether a copy for each task would not delay its start. */
-export function isQuickToCopy(entries: readonly BundleEntry[]): boolean {
-  const copied = entries.filter(({ path }) => !BUNDLE_PACKAGE_PATH.test(path));
-  const bytes = copied.reduce((sum, entry) => sum + (entry.kind === "file" ? entry.bytes : 0), 0);
-  return copied.length < WRITABLE_ENTRIES_MAX && bytes <= WRITABLE_BYTES_MAX;
+/** Whether a copy for each task would not delay its start. The size is without the packages. */
+export function isQuickToCopy({
+  entries,
+  bytes,
+}: Readonly<{ entries: number; bytes: number }>): boolean {
+  return entries < WRITABLE_ENTRIES_MAX && bytes <= WRITABLE_BYTES_MAX;
 }

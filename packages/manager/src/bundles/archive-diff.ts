@@ -28,6 +28,27 @@ export function findMissingBundles(
   return [...missing.values()];
 }
 
+/**
+ * The index of the first of `offered` that is here, and is another version of the bundle that has
+ * `digest`. No row names the archive of a push in progress, so any base will do for that.
+ */
+export function chooseDeltaBase(
+  view: ClusterView,
+  held: ReadonlyMap<string, number>,
+  digest: string,
+  offered: readonly string[],
+): number | undefined {
+  if (offered.length === 0) return undefined;
+  const related = view.bundles
+    .list()
+    .map(({ versions }) => versions.map((version) => version.digest))
+    .filter((digests) => digests.includes(digest))
+    .flat();
+  const isRelated = (base: string): boolean => related.length === 0 || related.includes(base);
+  const index = offered.findIndex((base) => held.has(base) && isRelated(base));
+  return index === -1 ? undefined : index;
+}
+
 /** Archives that no bundle or image refers to. */
 export function findUnusedArchives(
   view: ClusterView,

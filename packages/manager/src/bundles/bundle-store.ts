@@ -4,6 +4,7 @@
  * the archive fetches it first, and replies once it is durable.
  */
 import { createHash } from "node:crypto";
+import type { Duplex } from "node:stream";
 import { type NodeId, nodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
@@ -14,8 +15,13 @@ import type { Image } from "@skein/common/model/image";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { fail, ok, type Result } from "@skein/common/result";
 import { count } from "@skein/common/schema";
-import { fetchArchive, sendArchive } from "@skein/common/system/bundle/archive-link";
+import {
+  DELTA_BASES_MAX,
+  fetchArchive,
+  sendArchive,
+} from "@skein/common/system/bundle/archive-link";
 import { BlobStore } from "@skein/common/system/bundle/blob-store";
+import { applyDelta, compareArchives, encodeDelta } from "@skein/common/system/bundle/delta";
 import type { BlobInfo } from "@skein/common/system/bundle/pack";
 import type { LayerPeer } from "@skein/common/system/image/layer-source";
 import { createLinkDuplex } from "@skein/common/system/link/link-duplex";
@@ -26,7 +32,12 @@ import { computeQuorumValue } from "@skein/raft/quorum";
 import * as v from "valibot";
 import type { Manager } from "../manager.ts";
 import type { ClusterView, RowChange } from "../store/view.ts";
-import { findMissingBundles, findUnusedArchives, type MissingBundle } from "./archive-diff.ts";
+import {
+  chooseDeltaBase,
+  findMissingBundles,
+  findUnusedArchives,
+  type MissingBundle,
+} from "./archive-diff.ts";
 import { LayerFetchTree } from "./fetch-tree.ts";
 
 /**
@@ -65,7 +76,14 @@ type State = "idle" | "syncing" | "syncing-dirty" | "closed";
 /** The methods that the API uses. */
 export type BundleBackend = Pick<
   BundleStore,
-  "receive" | "awaitMajority" | "missing" | "archives" | "read" | "deleteUnused" | "pauseEviction"
+  | "has"
+  | "receive"
+  | "awaitMajority"
+  | "missing"
+  | "archives"
+  | "read"
+  | "deleteUnused"
+  | "pauseEviction"
 >;
 
 export class BundleStore {
@@ -107,6 +125,10 @@ export class BundleStore {
     const used = [...files.sizes].filter(([digest]) => !unused.has(digest));
     for (const [digest] of used) this.#touch(digest);
     return used.map(([digest, bytes]) => ({ digest, bytes }));
+  }
+
+  has(digest: string): boolean {
+    return this.#deps.files.sizes.has(digest);
   }
 
   /** Streams an archive. Throws at the end if the copy on disk is damaged. */
@@ -154,20 +176,31 @@ export class BundleStore {
     this.#state = "closed";
   }
 
-  /** Stores a client's archive on this disk and then on a majority of managers. */
-  async receive(source: AsyncIterable<Uint8Array>): Promise<Result<BlobInfo, string>> {
-    const received = await this.#deps.files.receive(source);
+  /**
+   * Stores a client's archive on this disk and then on a majority of managers. With `base`, the
+   * client sends a delta. It does not know the result's digest, so the base must be verified.
+   */
+  async receive(
+    source: AsyncIterable<Uint8Array>,
+    base?: string,
+  ): Promise<Result<BlobInfo, string>> {
+    const archive = base === undefined ? source : applyDelta(source, this.#readVerified(base));
+    const received = await this.#deps.files.receive(archive);
     if (!received.ok) return received;
     const { digest } = received.value;
-    const safe = await this.awaitMajority(digest, "keep");
+    const safe = await this.awaitMajority(digest, "keep", base);
     return safe.ok ? received : safe;
   }
 
   /**
    * Queries every manager for the archive, and resolves with its length as soon as a majority has
-   * it. `keep` makes the managers fetch it first. `have` only checks.
+   * it. `keep` makes the managers fetch it first, as a delta if they have `base`. `have` only checks.
    */
-  awaitMajority(digest: string, mode: "keep" | "have"): Promise<Result<number, string>> {
+  awaitMajority(
+    digest: string,
+    mode: "keep" | "have",
+    base?: string,
+  ): Promise<Result<number, string>> {
     const { configuration, nodeId: self, files } = this.#deps;
     const { addresses, ...members } = configuration();
     const held = new Map<RaftId, number>();
@@ -193,7 +226,9 @@ export class BundleStore {
         if (member === undefined) continue;
         const own = files.sizes.get(digest);
         if (member.nodeId !== self) {
-          void this.#query({ ...member, digest, mode }).then((result) => onResult(id, result));
+          void this.#query({ ...member, digest, mode, base }).then((result) =>
+            onResult(id, result),
+          );
         } else
           setImmediate(() =>
             onResult(id, own === undefined ? fail("not on this manager") : ok(own)),
@@ -204,7 +239,7 @@ export class BundleStore {
 
   /** Serves `/bundles`. Any node may fetch. Only managers may send `keep` and `have`. */
   readonly accept: LinkAcceptor = (peer, query) => {
-    const { files, log, view } = this.#deps;
+    const { files } = this.#deps;
     const keep = query.get("keep") ?? query.get("have");
     if (keep !== null) {
       if (peer.role !== "manager") return "only managers may query stored archives";
@@ -212,7 +247,7 @@ export class BundleStore {
       this.#promise(keep, mayFetch ? "keep" : "have");
       if (!files.sizes.has(keep) && !mayFetch) return "archive not found";
       return {
-        opened: (link) => void this.#acknowledge(link, keep, peer.nodeId),
+        opened: (link) => void this.#acknowledge(link, keep, peer.nodeId, query.getAll("base")),
         message: ignore,
         closed: ignore,
       };
@@ -224,15 +259,30 @@ export class BundleStore {
     if (total === undefined) return "bundle not found";
     this.#touch(digest);
     const { stream, receiver } = createLinkDuplex();
-    const from = Number(query.get("from") ?? "0");
-    // A transfer in progress has just checked its new blobs, and the receiver checks them again.
-    const isNew = files.isHeld(digest) && findUnusedArchives(view, files.sizes).includes(digest);
-    const source = from === 0 && !isNew ? this.#readVerified(digest) : files.read(digest, from);
-    sendArchive(stream, total, source).catch((error: unknown) => {
-      log.write("debug", "archive transfer aborted", { digest, error: String(error) });
+    this.#send(stream, { digest, bytes: total }, query).catch((error: unknown) => {
+      this.#deps.log.write("debug", "archive transfer aborted", { digest, error: String(error) });
     });
     return receiver;
   };
+
+  #send(stream: Duplex, { digest, bytes }: BlobInfo, query: URLSearchParams): Promise<void> {
+    const { files, view } = this.#deps;
+    const from = Number(query.get("from") ?? "0");
+    if (from !== 0) return sendArchive(stream, bytes, files.read(digest, from));
+
+    const offered = query.get("bases")?.split(",", DELTA_BASES_MAX) ?? [];
+    const index = chooseDeltaBase(view, files.sizes, digest, offered);
+    const base = index === undefined ? undefined : offered[index];
+    // If damage here spoils the delta, the receiver asks for the whole archive, which is verified.
+    if (base !== undefined) {
+      const parts = compareArchives(files.read(base), files.read(digest));
+      return sendArchive(stream, bytes, encodeDelta(parts), index);
+    }
+
+    // A transfer in progress has just checked its new blobs, and the receiver checks them again.
+    const isNew = files.isHeld(digest) && findUnusedArchives(view, files.sizes).includes(digest);
+    return sendArchive(stream, bytes, isNew ? files.read(digest) : this.#readVerified(digest));
+  }
 
   /** `/bundles?source=…` names the worker that `requester` fetches a layer from, if any. */
   #refer(requester: NodeId, digest: string): ReturnType<LinkAcceptor> {
@@ -263,21 +313,29 @@ export class BundleStore {
     throw new Error("the archive is damaged");
   }
 
-  async #acknowledge(link: Link, digest: string, holder: NodeId): Promise<void> {
-    const error = await this.fetch(digest, holder);
+  async #acknowledge(
+    link: Link,
+    digest: string,
+    holder: NodeId,
+    bases: readonly string[],
+  ): Promise<void> {
+    const error = await this.fetch(digest, holder, bases);
     const bytes = this.#deps.files.sizes.get(digest);
     if (bytes === undefined) link.close(error ?? "archive not found");
     else link.send(encode({ bytes }));
   }
 
   /** Fetches a missing archive, from `holder` first. Resolves with the error text, if any. */
-  fetch(digest: string, holder?: NodeId): Promise<string | undefined> {
-    const { files, network, metrics } = this.#deps;
+  fetch(
+    digest: string,
+    holder?: NodeId,
+    bases: readonly string[] = [],
+  ): Promise<string | undefined> {
+    const { metrics } = this.#deps;
     const pending = this.#fetching.get(digest);
     if (pending !== undefined) return pending;
-    if (files.sizes.has(digest)) return Promise.resolve(undefined);
-    const source = fetchArchive({ network, managers: () => this.#others(holder) }, digest);
-    const fetching = files.receive(source, digest).then((received) => {
+    if (this.has(digest)) return Promise.resolve(undefined);
+    const fetching = this.#download(digest, holder, bases).then((received) => {
       this.#fetching.delete(digest);
       const result = received.ok ? "done" : "failed";
       metrics.count("skein_bundles_fetched_total", 1, { result });
@@ -285,6 +343,26 @@ export class BundleStore {
     });
     this.#fetching.set(digest, fetching);
     return fetching;
+  }
+
+  /** Tries a delta first, if one of the bases is on this disk. */
+  async #download(
+    digest: string,
+    holder: NodeId | undefined,
+    known: readonly string[],
+  ): Promise<Result<BlobInfo, string>> {
+    const { files, network } = this.#deps;
+    const deps = { network, managers: () => this.#others(holder) };
+    let isDelta = false;
+    const read = (base: string): AsyncIterable<Uint8Array> => {
+      isDelta = true;
+      return files.read(base);
+    };
+    const bases = known
+      .filter((base) => this.has(base))
+      .map((base) => ({ digest: base, read: () => read(base) }));
+    const first = await files.receive(fetchArchive(deps, digest, { bases }), digest);
+    return first.ok || !isDelta ? first : files.receive(fetchArchive(deps, digest), digest);
   }
 
   #others(first?: NodeId): readonly string[] {
@@ -299,10 +377,11 @@ export class BundleStore {
     readonly address: string;
     readonly digest: string;
     readonly mode: "keep" | "have";
+    readonly base: string | undefined;
   }): Promise<Result<number, string>> {
-    const { address, digest, mode, nodeId: peer } = request;
+    const { address, digest, mode, base, nodeId: peer } = request;
     const { network } = this.#deps;
-    const query = new URLSearchParams({ [mode]: digest }).toString();
+    const query = new URLSearchParams({ [mode]: digest, ...(base && { base }) }).toString();
     return new Promise((resolve) => {
       let open: Link | undefined;
       const end = (result: Result<number, string>): void => {

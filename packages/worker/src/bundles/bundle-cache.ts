@@ -9,19 +9,20 @@
  *   C3. Only the users of its tasks can reach a bundle that a plain process runs from
  *       (bundle-access.ts). A task reads a mounted one through its mount, which does not pass
  *       through the closed directory above.
+ *   C4. No two directories share a file, because mode bits stop neither root nor a file's owner.
+ *       A new version copies its unchanged files, and C1's digest covers the bytes that it copied.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync, promises as fs, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import type { WritePriority } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
 import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
-import { fetchArchive } from "@skein/common/system/bundle/archive-link";
-import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
+import { ok, type Result } from "@skein/common/result";
+import { type DeltaBase, fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { unpackBundleArchive } from "@skein/common/system/bundle/unpack";
 import { NoRoomError } from "@skein/common/system/fs/disk-space";
@@ -29,6 +30,7 @@ import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
 import { CLOSED_BUNDLE_MODE } from "../engine/bundle-access.ts";
 import { MOUNTED_BUNDLES } from "../engine/engine.ts";
+import { FileThread } from "./file-thread.ts";
 
 /** An unpacked bundle that no task has used for this long is deleted: it can be fetched again. */
 const UNUSED_BUNDLE_RETENTION_MS = 10 * 60_000;
@@ -46,6 +48,8 @@ export interface BundleCacheOptions {
   readonly managers: () => readonly string[];
   readonly log: Log;
   readonly metrics: Metrics;
+  /** The program of the thread for large bundles, if it is not beside this one. */
+  readonly threadProgram?: URL;
 }
 
 export class BundleCache {
@@ -57,11 +61,13 @@ export class BundleCache {
   /** The start time, which stands in for the last use of bundles from a previous process. */
   readonly #since: number;
   readonly #mounted: string;
+  readonly #thread: FileThread;
   readonly directory: string;
 
   constructor(options: BundleCacheOptions) {
     this.#options = options;
     this.#since = options.clock.now();
+    this.#thread = new FileThread(options.threadProgram);
     this.directory = options.directory;
     this.#mounted = join(options.directory, MOUNTED_BUNDLES);
   }
@@ -148,40 +154,80 @@ export class BundleCache {
     await fs.mkdir(dirname(path), { recursive: true, mode: 0o700 });
     // A program's bundle may be here already, and no manager may be reachable.
     const closed = join(this.#mounted, basename(path));
-    const local = await this.#verify(closed, digest);
+    const isLocal = await this.#verify(closed, digest);
     for (let tries = 1; tries <= BUNDLE_TRIES_MAX; tries += 1) {
-      const incoming = `${path}.incoming-${randomUUID()}`;
-      const archive = local ? packDirectory(closed, local) : fetchArchive(this.#options, digest);
-      const unpacked = await unpackBundleArchive(archive, incoming, priority).catch(
-        async (error: unknown) => {
-          await removeTree(incoming);
-          throw error;
-        },
-      );
-      const isIntact = unpacked.ok && unpacked.value.digest === digest;
-      if (isIntact && path !== closed) await fs.chmod(incoming, CLOSED_BUNDLE_MODE); // C3
-      if (isIntact) await fs.rename(incoming, path);
-      else await removeTree(incoming);
-      if (!unpacked.ok) return unpacked.error;
+      let isDelta = false;
+      const bases = tries === 1 ? this.#listBases(() => (isDelta = true)) : [];
+      const archive = isLocal ? this.#pack(closed) : fetchArchive(this.#options, digest, { bases });
+      const installed = await this.#install(archive, path, digest, priority);
+      // A task may have changed the base, which can cause any error.
+      if (!installed.ok && !isDelta) return installed.error;
+
+      const isIntact = installed.ok && installed.value;
       metrics.count("skein_bundles_fetched_total", 1, { result: isIntact ? "done" : "failed" });
-      if (!isIntact) continue;
-      const listing = await listBundleDirectory(path);
-      if (listing.ok) this.#stamps.set(path, listing.value.stamp);
-      return undefined;
+      if (isIntact) return undefined;
     }
     return "the archive from the managers does not match its digest";
   }
 
-  /** C1: verifies all contents on first use and after a change. Returns an intact one's entries. */
-  async #verify(path: string, digest: string): Promise<readonly BundleEntry[] | undefined> {
-    const listing = existsSync(path) ? await listBundleDirectory(path) : undefined;
-    if (!listing?.ok) return undefined;
+  /** The unpacked bundles, those in recent use first. The manager knows which are related. */
+  #listBases(onRead: () => void): readonly DeltaBase[] {
+    const getUse = (path: string): number => this.#usedAt.get(basename(path)) ?? this.#since;
+    return [this.directory, this.#mounted]
+      .flatMap(listBundlePaths)
+      .filter((path) => !basename(path).includes("."))
+      .sort((a, b) => getUse(b) - getUse(a))
+      .map((path) => ({
+        digest: `sha256:${basename(path)}`,
+        read: () => {
+          onRead();
+          return this.#pack(path);
+        },
+      }));
+  }
+
+  async *#pack(path: string): AsyncIterable<Uint8Array> {
+    const disk = this.#thread.openDisk();
+    const listing = await disk.listBundleDirectory(path);
+    if (!listing.ok) throw new Error(listing.error);
+    yield* packDirectory(path, listing.value.entries, disk);
+  }
+
+  /** C1. Returns whether the archive had that digest. Otherwise nothing of it remains. */
+  async #install(
+    archive: AsyncIterable<Uint8Array>,
+    path: string,
+    digest: string,
+    priority?: WritePriority,
+  ): Promise<Result<boolean, string>> {
+    const incoming = `${path}.incoming-${randomUUID()}`;
+    const disk = this.#thread.openDisk();
+    try {
+      const unpacked = await unpackBundleArchive(archive, incoming, priority, disk);
+      if (!unpacked.ok) return unpacked;
+      if (unpacked.value.digest !== digest) return ok(false);
+
+      if (dirname(path) !== this.#mounted) await fs.chmod(incoming, CLOSED_BUNDLE_MODE); // C3
+      const listing = await disk.listBundleDirectory(incoming);
+      await fs.rename(incoming, path);
+      if (listing.ok) this.#stamps.set(path, listing.value.stamp);
+      return ok(true);
+    } finally {
+      if (existsSync(incoming)) await removeTree(incoming);
+    }
+  }
+
+  /** C1: verifies all contents on first use and after a change. */
+  async #verify(path: string, digest: string): Promise<boolean> {
+    const disk = this.#thread.openDisk();
+    const listing = existsSync(path) ? await disk.listBundleDirectory(path) : undefined;
+    if (!listing?.ok) return false;
     const { entries, stamp } = listing.value;
-    if (this.#stamps.get(path) === stamp) return entries;
-    const info = await digestArchive(packDirectory(path, entries)).catch(() => undefined);
-    if (info?.digest !== digest) return undefined;
+    if (this.#stamps.get(path) === stamp) return true;
+    const info = await digestArchive(packDirectory(path, entries, disk)).catch(() => undefined);
+    if (info?.digest !== digest) return false;
     this.#stamps.set(path, stamp);
-    return entries;
+    return true;
   }
 }
 

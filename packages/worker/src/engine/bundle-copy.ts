@@ -4,7 +4,6 @@ import { basename, dirname, join, relative } from "node:path";
 import { BUNDLE_PACKAGE_PATH, isQuickToCopy } from "@skein/common/bundle/packages";
 import { findProjectSnapshot } from "@skein/common/bundle/project-snapshot";
 import { isProjectMount } from "@skein/common/model/mount";
-import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { PNP_FILES, relocatePnpPaths } from "@skein/common/system/bundle/pnp-paths";
 import {
   findTaskCopy,
@@ -53,8 +52,16 @@ async function isSmallBundle(path: string): Promise<boolean> {
   const known = IS_QUICK_TO_COPY.get(path);
   if (known !== undefined) return known;
 
-  const listing = await listBundleDirectory(path);
-  const isSmall = listing.ok && isQuickToCopy(listing.value.entries);
+  const size = { entries: 0, bytes: 0 };
+  const count = async (entry: Entry): Promise<void> => {
+    if (BUNDLE_PACKAGE_PATH.test(entry.path)) return;
+    size.entries += 1;
+    if (entry.stats.isFile()) size.bytes += entry.stats.size;
+    if (entry.stats.isDirectory() && isQuickToCopy(size))
+      await visitEntries(path, entry.path, count);
+  };
+  await visitEntries(path, "", count);
+  const isSmall = isQuickToCopy(size);
   IS_QUICK_TO_COPY.set(path, isSmall);
   return isSmall;
 }

@@ -72,7 +72,7 @@ export function openNodeImageService(options: NodeImageServiceOptions): NodeImag
     const peer = viaPeer ? await findLayerPeer(cluster, digest) : undefined;
     if (peer !== undefined)
       log.write("info", "fetching a layer from another node", { digest, peer: peer.expect });
-    yield* fetchArchive(cluster, digest, peer);
+    yield* fetchArchive(cluster, digest, { peer });
   }
   return {
     find: async (name) => find(await client(), name),

@@ -1,11 +1,10 @@
 /**
- * Pushes a directory to the cluster as a bundle. It is packed once to compute its digest, and again
- * for the upload if the cluster does not have that digest yet.
+ * Pushes a directory to the cluster as a bundle. It sends the least that will do: only the digest,
+ * the changes since the last push, or the whole archive.
  */
 import { statSync } from "node:fs";
 import os from "node:os";
 import { basename, resolve } from "node:path";
-import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { readUserName } from "@skein/common/system/preflight/read-host";
@@ -15,15 +14,19 @@ import { formatSystemError } from "../../local/paths.ts";
 import { createProgressLine } from "../../output/progress.ts";
 import { formatSize, plural } from "../../output/text.ts";
 import { listBundleFiles } from "../../stack/project-paths/contents.ts";
+import type { StampedEntry } from "../../stack/project-paths/entries.ts";
 import { isStaticServer } from "../../stack/project-paths/site-files.ts";
 import { unwrapResponse } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
+import { type BundleChanges, findBundleChanges } from "./bundle-changes.ts";
 
 export interface BundlePushOptions {
   readonly name: string;
   readonly directory: string;
   /** What to pack of the directory. By default, all that is not ignored. */
-  readonly entries?: readonly BundleEntry[];
+  readonly entries?: readonly StampedEntry[];
+  /** The digest of `entries`, if the caller has computed it. */
+  readonly digest?: string;
   /** The user's directory, of which `directory` is a built copy. Warnings name it. */
   readonly original?: string | undefined;
   /** What will run in it. If that is the static server, private files are left out. */
@@ -61,25 +64,27 @@ export async function pushBundle(
     const entries = options.entries ?? listBundleFiles(directory, warn, isSite);
     progress.update(`Packing ${root}`);
     const pack = (): AsyncIterable<Uint8Array> => packDirectory(root, entries);
-    const { digest, bytes } = await digestArchive(pack());
+    const changes = await findBundleChanges(api, { name, root, entries });
     const by = `${readUserName() ?? process.getuid?.()}@${os.hostname()}`;
     const put = async (known: string) =>
       tryCallRoute(api, "POST /skein/v1/bundles/{id}", {
         id: name,
         body: { Digest: known, By: by, Transient: !isPersistent },
       });
-    let response = await put(digest);
-    if (!response.ok && response.error.status === 404) {
-      const size = `${plural(entries.length, "entry", "entries")}, ${formatSize(bytes)}`;
-      progress.update(`Uploading ${root} (${size})`);
-      const content = { type: "application/x-tar", bytes, content: pack, isRepeatable: true };
-      const sent = await api.upload("/skein/v1/bundles", content);
+
+    const digest = options.digest ?? (await findDigest(changes, pack));
+    let response = digest === undefined ? undefined : await put(digest);
+    if (response === undefined || (!response.ok && response.error.status === 404)) {
+      const count = plural(entries.length, "entry", "entries");
+      const announce = (size: string) => progress.update(`Uploading ${root} (${count}, ${size})`);
+      const sent = await uploadArchive(api, changes, pack, announce);
       // The directory may have changed since it was first packed, so use the upload's digest.
       response = await put(
         unwrapResponse(checkResponse("POST /skein/v1/bundles", sent), what).Digest,
       );
     }
     const { Digest, Size, Changed } = unwrapResponse(response, what);
+    changes.remember(Digest);
     return {
       image: formatBundleReference({ name, digest: Digest }),
       digest: Digest,
@@ -92,6 +97,37 @@ export async function pushBundle(
   } finally {
     progress.done();
   }
+}
+
+type Packer = () => AsyncIterable<Uint8Array>;
+
+/**
+ * With the digest, the cluster can tell that it needs no upload, as after a new checkout. It takes
+ * reading every file, which is not worth it for an edit.
+ */
+async function findDigest(changes: BundleChanges, pack: Packer): Promise<string | undefined> {
+  if (changes.digest !== undefined) return changes.digest;
+  const isEdit = changes.base !== undefined && changes.changedBytes < changes.bytes / 2;
+  return isEdit ? undefined : (await digestArchive(pack())).digest;
+}
+
+async function uploadArchive(
+  api: ApiClient,
+  { base, bytes, changedBytes, packDelta }: BundleChanges,
+  pack: Packer,
+  announce: (size: string) => void,
+): ReturnType<ApiClient["upload"]> {
+  if (base !== undefined) {
+    announce(`${formatSize(changedBytes)} of changes`);
+    const delta = { type: "application/octet-stream", content: packDelta, isRepeatable: true };
+    const sent = await api.upload(`/skein/v1/bundles?${new URLSearchParams({ base })}`, delta);
+    // 404: the base is gone. 400: it is damaged, or the manager knows no deltas.
+    if (sent.ok || (sent.error.status !== 400 && sent.error.status !== 404)) return sent;
+  }
+
+  announce(formatSize(bytes));
+  const whole = { type: "application/x-tar", bytes, content: pack, isRepeatable: true };
+  return api.upload("/skein/v1/bundles", whole);
 }
 
 /** Makes a valid service name from the directory's name. */

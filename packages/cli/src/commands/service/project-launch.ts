@@ -19,7 +19,7 @@ import { createServiceSpec } from "./spec.ts";
 import { chooseTaskUser } from "./workdir.ts";
 import {
   hasChosenAccess,
-  type MeasuredBundle,
+  isSmallBundle,
   measureBundle,
   planWritableCopy,
   type WritableFlags,
@@ -63,7 +63,6 @@ interface Survey {
   readonly containerOption: string | undefined;
   /** It has only what the user's options say. */
   readonly spec: ApiServiceSpec;
-  readonly measure: () => MeasuredBundle;
 }
 
 export function planProjectLaunch(
@@ -73,7 +72,7 @@ export function planProjectLaunch(
   cluster: TargetCluster,
 ): ProjectLaunch {
   const survey = surveyProject(realpathSync(directory), project, flags);
-  const { packages, hasBuild, measure, spec } = survey;
+  const { packages, hasBuild, spec } = survey;
   const { kind, manifest } = project;
   const { source, note: reason } = chooseProjectSource({
     ...cluster,
@@ -99,7 +98,7 @@ export function planProjectLaunch(
     env: { ...PNPM_VARIABLES, ...survey.env },
   };
 
-  const isCopied = (): boolean => isSnapshot || kind === "vite" || measure().isSmall;
+  const isCopied = (): boolean => isSnapshot || kind === "vite" || isSmallBundle(survey.directory);
   const advice = adviseVolume(spec, !cluster.isLocal || process.platform === "linux");
   const command = chooseStartCommand(survey, isSnapshot, isBuilt);
   const additions = [
@@ -120,12 +119,12 @@ export function planProjectLaunch(
   };
 }
 
-function fitsBundle({ measure, packages, project }: Survey, flags: LaunchFlags): boolean {
-  const { isValid, isSmall, hasPackages } = measure();
+function fitsBundle({ directory, packages, project }: Survey, flags: LaunchFlags): boolean {
+  const { isValid, hasPackages } = measureBundle(directory);
   if (!isValid) return false;
   if (!hasPackages && packages.place === "project") return false;
   // Otherwise a large bundle would be read-only.
-  return isSmall || project.kind === "vite" || hasChosenAccess(flags);
+  return project.kind === "vite" || hasChosenAccess(flags) || isSmallBundle(directory);
 }
 
 function surveyProject(directory: string, project: Project, flags: LaunchFlags): Survey {
@@ -134,7 +133,6 @@ function surveyProject(directory: string, project: Project, flags: LaunchFlags):
   const { Env = [] } = (spec as ApiServiceSpec).TaskTemplate?.ContainerSpec ?? {};
   const env = Object.fromEntries(Env.filter((line) => line.includes("=")).map(splitKeyValue));
 
-  let measured: MeasuredBundle | undefined;
   return {
     project,
     directory,
@@ -145,7 +143,6 @@ function surveyProject(directory: string, project: Project, flags: LaunchFlags):
     env,
     containerOption: findContainerOption(flags, spec),
     spec,
-    measure: () => (measured ??= measureBundle(directory)),
   };
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type BundleEntry, checkBundleEntries } from "@skein/common/bundle/archive-rules";
 import { WRITABLE_BYTES_MAX, WRITABLE_ENTRIES_MAX } from "@skein/common/bundle/limits";
 import { isQuickToCopy } from "@skein/common/bundle/packages";
+import { getContentBytes } from "@skein/common/system/bundle/tar-header";
 import { encodeFileName, readLinkTarget } from "@skein/common/system/fs/file-names";
 import { listPaths } from "../../stack/project-paths/scan.ts";
 import type { RunAddition } from "./run-line.ts";
@@ -43,8 +44,6 @@ export function planWritableCopy(
 export interface MeasuredBundle {
   /** It is within a bundle's limits, and no link leads out of it. */
   readonly isValid: boolean;
-  /** A copy for each task would not delay its start. */
-  readonly isSmall: boolean;
   /** Its `.skeinignore` does not leave out `node_modules`. */
   readonly hasPackages: boolean;
 }
@@ -54,9 +53,16 @@ export function measureBundle(directory: string): MeasuredBundle {
   const entries = paths.flatMap((path) => readBundleEntry(directory, path) ?? []);
   return {
     isValid: checkBundleEntries(entries) === undefined,
-    isSmall: isQuickToCopy(entries),
     hasPackages: paths.includes("node_modules"),
   };
+}
+
+/** Whether a copy for each task would not delay its start. It does not look into the packages. */
+export function isSmallBundle(directory: string): boolean {
+  const { paths } = listPaths(directory, { isBundle: true, skipsPackages: true });
+  const entries = paths.slice(1).flatMap((path) => readBundleEntry(directory, path) ?? []);
+  const bytes = entries.reduce((sum, entry) => sum + getContentBytes(entry), 0);
+  return isQuickToCopy({ entries: entries.length, bytes });
 }
 
 function readBundleEntry(directory: string, path: string): BundleEntry | undefined {

@@ -9,7 +9,6 @@ import type { EngineMount } from "@skein/common/api/container-shape";
 import type { ApiService } from "@skein/common/api/objects";
 import { type NodePaths, PATH_CHECK_PATHS_MAX } from "@skein/common/api/path-check";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
-import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import { formatBundleReference } from "@skein/common/bundle/reference";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
@@ -27,6 +26,7 @@ import type { LoadedStack } from "../../stack/load.ts";
 import { listMissingFiles } from "../../stack/missing-files.ts";
 import { type PlannedPath, toBundleEntries } from "../../stack/project-paths/contents.ts";
 import type { DeployedBind, PathFacts } from "../../stack/project-paths/decide.ts";
+import type { StampedEntry } from "../../stack/project-paths/entries.ts";
 import { type PathPlan, planProjectPaths, reportPaths } from "../../stack/project-paths/plan.ts";
 import {
   listSentFiles,
@@ -36,6 +36,7 @@ import {
 import { createPathScanner } from "../../stack/project-paths/scan.ts";
 import { listProjectPaths, type ProjectPath } from "../../stack/project-paths/uses.ts";
 import { packVolumePaths } from "../../stack/project-paths/volume-archive.ts";
+import { findBundleChanges } from "../image/bundle-changes.ts";
 import { pushBundle } from "../image/push-bundle.ts";
 import { toUnlistedCopy } from "../resource/volume-choice.ts";
 import { claimUploadedCopy, fetchVolumeList } from "../resource/volume-table.ts";
@@ -59,7 +60,8 @@ export interface PathSession {
 interface PathBundle {
   readonly path: PlannedPath;
   readonly directory: string;
-  readonly entries: readonly BundleEntry[];
+  readonly entries: readonly StampedEntry[];
+  readonly digest: string;
   readonly image: string;
   readonly subpath?: string;
 }
@@ -97,7 +99,7 @@ export async function prepareProjectPaths(
   }
   const plan = planned.value;
   const bundles = await Promise.all(
-    plan.paths.filter(needsBundle).map((path) => describeBundle(path, stack.name)),
+    plan.paths.filter(needsBundle).map((path) => describeBundle(api, path, stack.name)),
   ).catch((error: unknown) => {
     throw new CommandError(`Cannot ${what}: ${formatSystemError(error)}`);
   });
@@ -266,14 +268,20 @@ async function askNodes(
   return [...nodes.values()];
 }
 
-async function describeBundle(path: PlannedPath, stack: string): Promise<PathBundle> {
+async function describeBundle(
+  api: ApiClient,
+  path: PlannedPath,
+  stack: string,
+): Promise<PathBundle> {
   const real = realpathSync(path.source);
   const isFile = path.entries[0]?.kind === "file";
   const directory = isFile ? dirname(real) : real;
   const entries = toBundleEntries(path.entries, real);
-  const { digest } = await digestArchive(packDirectory(directory, entries));
-  const image = formatBundleReference({ name: getBundleName(path, stack), digest });
-  return { path, directory, entries, image, ...(isFile && { subpath: basename(real) }) };
+  const name = getBundleName(path, stack);
+  const changes = await findBundleChanges(api, { name, root: directory, entries });
+  const digest = changes.digest ?? (await digestArchive(packDirectory(directory, entries))).digest;
+  const image = formatBundleReference({ name, digest });
+  return { path, directory, entries, digest, image, ...(isFile && { subpath: basename(real) }) };
 }
 
 function getBundleName({ place: { kind, name } }: PlannedPath, stack: string): string {
@@ -331,8 +339,8 @@ export async function deployWithPaths(
 
 async function pushPathBundles(session: PathSession, { bundles, stack }: PreparedPaths) {
   const { api, what } = session;
-  for (const { path, directory, entries, image } of bundles) {
-    const options = { name: getBundleName(path, stack.name), directory, entries };
+  for (const { path, directory, entries, digest, image } of bundles) {
+    const options = { name: getBundleName(path, stack.name), directory, entries, digest };
     const pushed = await pushBundle(api, options, what);
     if (pushed.image === image) continue;
     throw new CommandError(`Cannot ${what}: ${path.key} changed while it was sent\nDeploy again.`);

@@ -8,12 +8,13 @@
  */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
-import { type BundleEntry, checkBundleEntries } from "@skein/common/bundle/archive-rules";
+import { checkBundleEntries } from "@skein/common/bundle/archive-rules";
+import { BUNDLE_BYTES_MAX } from "@skein/common/bundle/limits";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { CONFIG_BYTES_MAX } from "../../limits.ts";
 import { formatSize } from "../../output/text.ts";
 import { type DecidedPath, type PathFacts, suggestKind } from "./decide.ts";
-import type { PathEntry, PathScan } from "./entries.ts";
+import type { PathEntry, PathScan, StampedEntry } from "./entries.ts";
 import { countBytes } from "./guess.ts";
 import {
   PATH_BUNDLE_BYTES_MAX,
@@ -118,12 +119,21 @@ function checkCode(path: DecidedPath, scan: PathScan): string | undefined {
   }
   const bytesMax = { config: CONFIG_BYTES_MAX, secret: PATH_SECRET_BYTES_MAX }[String(place.kind)];
   if (scan.isTruncated || countBytes(scan.entries) > (bytesMax ?? PATH_BUNDLE_BYTES_MAX)) {
-    const size = formatSize(bytesMax ?? PATH_BUNDLE_BYTES_MAX);
+    const excess = describeExcess(key, place.kind, scan, bytesMax ?? PATH_BUNDLE_BYTES_MAX);
     const other = place.kind === "config" ? "bundle" : "volume";
-    return `${key} is too large for a ${place.kind}, which holds ${size}\n${instead(other)}`;
+    // A volume is filled with no more entries than a bundle.
+    return `${excess}\n${scan.hasTooManyEntries ? suggestIgnoreFile(key) : instead(other)}`;
   }
   const invalid = root.kind === "directory" ? checkBundle(key, scan.entries) : undefined;
   return invalid && `${invalid}\n${suggestIgnoreFile(key)} ${instead("volume")}`;
+}
+
+/** Names the limit that a path exceeds. */
+function describeExcess(key: string, kind: string, scan: PathScan, bytesMax: number): string {
+  const limit = scan.hasTooManyEntries
+    ? `${PATH_ENTRIES_MAX} files, directories and links`
+    : formatSize(bytesMax);
+  return `${key} is too large for a ${kind}, which holds ${limit}`;
 }
 
 function checkEntries(key: string, entries: readonly PathEntry[]): string | undefined {
@@ -165,13 +175,18 @@ export function isSecretEntry({ isKey, bytes }: PathEntry): boolean {
 export function toBundleEntries(
   entries: readonly PathEntry[],
   fileName: string,
-): readonly BundleEntry[] {
-  return entries.flatMap((entry): readonly BundleEntry[] => {
-    const { kind, path, detail, isKey, bytes } = entry;
-    if (kind === "directory") return path === "" ? [] : [{ kind, path }];
-    if (kind === "link") return [{ kind, path, target: detail }];
-    const file = { bytes: isKey ? 0 : bytes, isExecutable: isExecutableFile(entry) };
-    return [{ kind: "file", path: path || posix.basename(fileName), ...file }];
+): readonly StampedEntry[] {
+  return entries.flatMap((entry): StampedEntry | readonly [] => {
+    const { kind, path, detail, isKey, bytes, stamp } = entry;
+    if (kind === "directory") return path === "" ? [] : { kind, path };
+    if (kind === "link") return { kind, path, target: detail };
+    return {
+      kind: "file",
+      path: path || posix.basename(fileName),
+      bytes: isKey ? 0 : bytes,
+      isExecutable: isExecutableFile(entry),
+      stamp,
+    };
   });
 }
 
@@ -246,18 +261,18 @@ export function listBundleFiles(
   key: string,
   warn: (text: string) => void,
   isSite = false,
-): readonly BundleEntry[] {
+): readonly StampedEntry[] {
   const root = posix.resolve(key);
   const scan = scanPath(root, { isBundle: true, skipsHash: true });
   const left = findPrivateFiles(root, isSite && !scan.isTruncated ? scan.entries : []);
   const entries = scan.entries.filter(({ path }) => !isPrivateFile(left, path));
   const sent = entries.flatMap((entry) => {
-    if (entry.kind !== "special") return { ...entry, isKey: false };
+    if (entry.kind !== "special") return entry.isKey ? { ...entry, isKey: false } : entry;
     warn(`Skipping ${entry.path}: not a file, directory or link`);
     return [];
   });
   const problem = scan.isTruncated
-    ? `${key} is too large for a bundle`
+    ? describeExcess(key, "bundle", scan, BUNDLE_BYTES_MAX)
     : (checkEntries(key, sent) ?? checkBundle(key, sent));
   if (problem !== undefined) throw new Error(`${problem}\n${suggestIgnoreFile(key)}`);
   warnOfEnvironments(key, scan.environments).forEach(warn);

@@ -2,15 +2,22 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
+import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import {
   BUNDLE_IGNORE_FILE,
   readBundleIgnoreFile,
 } from "@skein/common/system/bundle/list-directory";
-import { decodeFileName, encodeFileName, readLinkTarget } from "@skein/common/system/fs/file-names";
+import {
+  decodeLatin1Name,
+  encodeFileName,
+  readLinkTarget,
+} from "@skein/common/system/fs/file-names";
 import { isMap, mapAt, type YamlTree } from "@skein/compose/tree";
+import { stampFile } from "../../local/file-stamp.ts";
+import { CACHED_BYTES_MIN, readStampRecord, writeStampRecord } from "../../local/stamp-cache.ts";
 import type { PathEntry, PathScan } from "./entries.ts";
 import { listTrackedFiles } from "./git.ts";
-import { isKeyFile } from "./guess.ts";
+import { countBytes, isKeyFile } from "./guess.ts";
 import { PATH_ENTRIES_MAX, PATH_VOLUME_BYTES_MAX, SCANNED_FILE_BYTES_MAX } from "./limits.ts";
 
 export interface ScanOptions {
@@ -18,9 +25,11 @@ export interface ScanOptions {
   readonly emptied?: readonly string[];
   /** Leaves out `.git`, virtual environments and what `.skeinignore` names. */
   readonly isBundle?: boolean;
+  /** Leaves out the installed packages. */
+  readonly skipsPackages?: boolean;
   /** Reads only these subpaths, and hashes them whatever their size. */
   readonly only?: readonly string[];
-  /** The caller compares no contents. */
+  /** The caller compares no contents, and does not ask what Git tracks. */
   readonly skipsHash?: boolean;
   /** The files of the Compose file's own secrets, whatever their names. */
   readonly keyFiles?: ReadonlySet<unknown>;
@@ -41,14 +50,21 @@ export function createPathScanner(compose: YamlTree): PathScanner {
   };
 }
 
+/** By stamp, the hashes of the files that are no keys. A hash that nobody needed is empty. */
+type KnownFiles = ReadonlyMap<string | undefined, string>;
+
+/** Of a bundle, it reads only the files that have changed since an earlier scan. */
 export function scanPath(source: string, rules: ScanOptions): PathScan {
   const entries: PathEntry[] = [];
   const { paths, unlisted, environments } = listPaths(source, rules);
-  let isTruncated = paths.length > PATH_ENTRIES_MAX;
+  const key = ["scan", source, rules.skipsHash === true];
+  const known: KnownFiles = new Map(rules.isBundle ? readStampRecord<[string, string][]>(key) : []);
+  const hasTooManyEntries = paths.length > PATH_ENTRIES_MAX;
+  let isTruncated = hasTooManyEntries;
   let bytes = 0;
   for (const path of paths) {
     try {
-      const entry = readPathEntry(source, path, rules);
+      const entry = readPathEntry(source, path, rules, known);
       entries.push(entry);
       bytes += entry.bytes;
     } catch (error) {
@@ -59,8 +75,32 @@ export function scanPath(source: string, rules: ScanOptions): PathScan {
     isTruncated ||= bytes > PATH_VOLUME_BYTES_MAX;
     if (isTruncated) break;
   }
-  const tracked = rules.only ? undefined : listTrackedFiles(source, entries[0]?.kind === "file");
-  return { entries: [...entries, ...unlisted], isTruncated, tracked, environments };
+  if (rules.isBundle) rememberFiles(key, entries, known, rules);
+
+  const needsGit = rules.only === undefined && !rules.skipsHash;
+  const tracked = needsGit ? listTrackedFiles(source, entries[0]?.kind === "file") : undefined;
+  return {
+    entries: [...entries, ...unlisted],
+    isTruncated,
+    hasTooManyEntries,
+    tracked,
+    environments,
+  };
+}
+
+/** Writes the record only if that saves enough, so most edits leave it as it is. */
+function rememberFiles(
+  key: readonly unknown[],
+  entries: readonly PathEntry[],
+  known: KnownFiles,
+  { skipsHash }: ScanOptions,
+): void {
+  const files = entries.filter(({ stamp, isKey }) => stamp !== undefined && !isKey);
+  if (countBytes(files.filter(({ stamp }) => !known.has(stamp))) < CACHED_BYTES_MIN) return;
+  writeStampRecord(
+    key,
+    files.map(({ stamp, detail }) => [stamp, skipsHash ? "" : detail]),
+  );
 }
 
 /**
@@ -89,13 +129,14 @@ export function listPaths(source: string, rules: ScanOptions, more: readonly str
       const found = fs
         .readdirSync(encodeFileName(join(source, path)), {
           withFileTypes: true,
-          encoding: "buffer",
+          encoding: "latin1",
         })
-        .map((entry) => ({ entry, name: decodeFileName(entry.name) }))
+        .map((entry) => ({ entry, name: decodeLatin1Name(entry.name) }))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
       for (const { entry, name } of found) {
-        const inner = join(path, name);
+        const inner = path === "" ? name : `${path}/${name}`;
         const hasFiles = entry.isDirectory();
+        if (rules.skipsPackages && BUNDLE_PACKAGE_PATH.test(inner)) continue;
         if (ignored?.ignores(hasFiles ? `${inner}/` : inner)) continue;
         if (hasFiles && isEnvironment(inner)) environments.push(inner);
         else visit(inner, hasFiles);
@@ -109,28 +150,48 @@ export function listPaths(source: string, rules: ScanOptions, more: readonly str
   return { paths, unlisted, environments };
 }
 
-export function readPathEntry(source: string, path: string, rules: ScanOptions = {}): PathEntry {
+export function readPathEntry(
+  source: string,
+  path: string,
+  rules: ScanOptions = {},
+  known?: KnownFiles,
+): PathEntry {
   const absolute = join(source, path);
   const encoded = encodeFileName(absolute);
   // A bind mount follows a link that is its source.
   const stats = path === "" ? fs.statSync(encoded) : fs.lstatSync(encoded);
   const { uid, gid, size, mtimeMs: modifiedMs } = stats;
-  const plain = { path, mode: stats.mode & 0o7777, uid, gid, modifiedMs };
-  const empty = { ...plain, bytes: 0, isKey: false, detail: "" };
-  if (stats.isDirectory()) return { ...empty, kind: "directory" };
-  if (stats.isSymbolicLink()) return { ...empty, kind: "link", detail: readLinkTarget(absolute) };
-  if (rules.emptied?.includes(path)) return { ...empty, kind: "file" };
-  if (!stats.isFile()) return { ...empty, kind: "special" };
-  fs.accessSync(encoded, fs.constants.R_OK);
+  const mode = stats.mode & 0o7777;
+  const empty = (kind: PathEntry["kind"], detail = ""): PathEntry => {
+    return { path, kind, bytes: 0, mode, uid, gid, modifiedMs, isKey: false, detail };
+  };
+  if (stats.isDirectory()) return empty("directory");
+  if (stats.isSymbolicLink()) return empty("link", readLinkTarget(absolute));
+  if (rules.emptied?.includes(path)) return empty("file");
+  if (!stats.isFile()) return empty("special");
+
+  const stamp = stampFile(path, stats);
+  const cached = rules.keyFiles?.has(absolute) ? undefined : known?.get(stamp);
+  const { bytes, isKey, hash } =
+    cached === undefined
+      ? examineFile(absolute, size, rules)
+      : { bytes: size, isKey: false, hash: cached };
+  const detail = hash || `${size} ${modifiedMs}`;
+  return { path, kind: "file", bytes, mode, uid, gid, modifiedMs, isKey, detail, stamp };
+}
+
+function examineFile(absolute: string, size: number, rules: ScanOptions) {
+  const encoded = encodeFileName(absolute);
   const data = size > SCANNED_FILE_BYTES_MAX && !rules.only ? undefined : fs.readFileSync(encoded);
+  if (data === undefined) fs.accessSync(encoded, fs.constants.R_OK);
   const text = data?.toString("latin1", 0, SCANNED_FILE_BYTES_MAX) ?? "";
   const isKey = rules.keyFiles?.has(absolute) || isKeyFile(absolute, text);
   // The fingerprint reaches the revision, where a hash would let a reader test guessed passwords.
-  const detail =
+  const hash =
     data === undefined || rules.skipsHash || (isKey && size > 0)
-      ? `${size} ${modifiedMs}`
+      ? ""
       : createHash("sha256").update(data).digest("hex");
-  return { ...plain, kind: "file", bytes: data?.length ?? size, isKey, detail };
+  return { bytes: data?.length ?? size, isKey, hash };
 }
 
 function toUnreadable(path: string, detail: string): PathEntry {

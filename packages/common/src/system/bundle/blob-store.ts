@@ -8,7 +8,7 @@
  */
 
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream, promises as fs } from "node:fs";
+import { promises as fs } from "node:fs";
 import { join } from "node:path";
 import { must } from "../../assert.ts";
 import { BUNDLE_ARCHIVE_BYTES_MAX } from "../../bundle/limits.ts";
@@ -79,7 +79,7 @@ export class BlobStore {
     try {
       if (expected !== undefined) return ok(await this.receiveBlob(source, expected));
       const check = async (path: string): Promise<void> => {
-        const checked = await checkBundleArchive(createReadStream(path));
+        const checked = await checkBundleArchive(readBlocks(path));
         if (!checked.ok) throw new Error(checked.error);
       };
       return ok(await this.#store(source, BUNDLE_ARCHIVE_BYTES_MAX, check));
@@ -210,8 +210,9 @@ export class BlobStore {
   }
 
   /** Reads from `position` on. The digest must be in `sizes`. */
-  read(digest: string, position = 0): AsyncIterable<Uint8Array> {
-    return readBlocks(this.path(digest), { start: position });
+  async *read(digest: string, position = 0): AsyncIterable<Uint8Array> {
+    // The file is opened only now, so a reader that never begins leaves nothing to close.
+    yield* readBlocks(this.path(digest), { start: position });
   }
 
   async remove(digest: string): Promise<void> {

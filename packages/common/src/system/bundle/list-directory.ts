@@ -5,61 +5,60 @@ import { join } from "node:path";
 import ignore, { type Ignore } from "ignore";
 import { BundleArchiveValidator, type BundleEntry } from "../../bundle/archive-rules.ts";
 import { decodeText } from "../../decode-text.ts";
-import { fail, ok } from "../../result.ts";
-import { encodeFileName, readFileNames, readLinkTarget } from "../fs/file-names.ts";
+import { fail, ok, type Result } from "../../result.ts";
+import { encodeFileName, listFileNames, readLinkTarget } from "../fs/file-names.ts";
 
 export const BUNDLE_IGNORE_FILE = ".skeinignore";
 /** Starts the name of a directory with the logs of a failed test. */
 export const EVIDENCE_PREFIX = "skein-evidence-";
-/** Files that are examined at once. Every other use of the disk waits behind them. */
-const STAT_BATCH = 64;
 
-/**
- * Skips sockets, pipes and devices. `stamp` changes whenever an entry does. The error completes
- * "Cannot …: ".
- */
-export async function listBundleDirectory(root: string) {
+export interface BundleListing {
+  readonly entries: readonly BundleEntry[];
+  /** Changes whenever an entry does. */
+  readonly stamp: string;
+}
+
+/** Skips sockets, pipes and devices. The error completes "Cannot …: ". */
+export function listBundleDirectory(
+  root: string,
+  entriesMax = Infinity,
+): Result<BundleListing, string> {
   const entries: BundleEntry[] = [];
   const stamp = createHash("sha256");
   const rules = new BundleArchiveValidator();
-  let invalid: string | undefined;
-  const add = (entry: BundleEntry): void => {
-    entries.push(entry);
-    invalid = rules.add(entry);
-  };
 
   // Depth first, with names sorted by code unit, which is the archive order.
-  const walk = async (directory: string): Promise<void> => {
-    for await (const { path, stat } of statChildren(root, directory)) {
-      if (invalid !== undefined) return;
-      stamp.update(`${path}\0${stat.mode} ${stat.size} ${stat.ctimeNs} ${stat.ino}\0`);
-      if (stat.isDirectory()) {
-        add({ kind: "directory", path });
-        await walk(path);
-      } else if (stat.isFile()) {
-        const isExecutable = (Number(stat.mode) & 0o100) !== 0;
-        add({ kind: "file", path, bytes: Number(stat.size), isExecutable });
-      } else if (stat.isSymbolicLink()) {
-        add({ kind: "link", path, target: readLinkTarget(join(root, path)) });
-      }
+  const walk = (prefix: string): string | undefined => {
+    const names = listFileNames(`${root}/${prefix}`);
+    if (entries.length + names.length > entriesMax) return `it has over ${entriesMax} entries`;
+    let stamps = "";
+    for (const name of names) {
+      const path = prefix + name;
+      const stats = fs.lstatSync(encodeFileName(`${root}/${path}`), { bigint: true });
+      stamps += `${path}\0${stats.mode} ${stats.size} ${stats.ctimeNs} ${stats.ino}\0`;
+      const entry = toEntry(root, path, stats);
+      if (entry === undefined) continue;
+      entries.push(entry);
+      const problem =
+        rules.add(entry) ?? (entry.kind === "directory" ? walk(`${path}/`) : undefined);
+      if (problem !== undefined) return problem;
     }
+    stamp.update(stamps);
+    return undefined;
   };
-  await walk("");
 
-  invalid ??= rules.end();
-  return invalid ? fail(`${root}: ${invalid}`) : ok({ entries, stamp: stamp.digest("hex") });
+  const problem = walk("") ?? rules.end();
+  return problem ? fail(`${root}: ${problem}`) : ok({ entries, stamp: stamp.digest("hex") });
 }
 
-async function* statChildren(root: string, directory: string) {
-  const locate = (path: string) => encodeFileName(join(root, path));
-  const names = await readFileNames(join(root, directory));
-  for (let at = 0; at < names.length; at += STAT_BATCH) {
-    const batch = names.slice(at, at + STAT_BATCH).map(async (name) => {
-      const path = join(directory, name);
-      return { path, stat: await fs.promises.lstat(locate(path), { bigint: true }) };
-    });
-    yield* await Promise.all(batch);
+function toEntry(root: string, path: string, stats: fs.BigIntStats): BundleEntry | undefined {
+  if (stats.isFile()) {
+    const isExecutable = (Number(stats.mode) & 0o100) !== 0;
+    return { kind: "file", path, bytes: Number(stats.size), isExecutable };
   }
+  if (stats.isDirectory()) return { kind: "directory", path };
+  if (!stats.isSymbolicLink()) return undefined;
+  return { kind: "link", path, target: readLinkTarget(join(root, path)) };
 }
 
 /**

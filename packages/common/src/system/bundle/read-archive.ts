@@ -3,23 +3,59 @@
  * Memory is bounded, and the archive is read only as fast as the caller consumes it.
  */
 import { createHash } from "node:crypto";
-import { Transform } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import tar from "tar-stream";
 import { BundleArchiveValidator, type BundleEntry } from "../../bundle/archive-rules.ts";
 import { errorMessage } from "../../error-message.ts";
 import { fail, ok, type Result } from "../../result.ts";
+import { ByteReader } from "./byte-reader.ts";
 import type { BlobInfo } from "./pack.ts";
-import { appendTarEntry, createTarStream, digestArchive, parseTarHeader } from "./pack.ts";
+import {
+  applyPaxRecords,
+  BLOCK_BYTES,
+  countPadding,
+  getContentBytes,
+  type HeaderBlock,
+  measureHeader,
+  PAX_TYPE,
+  parseHeaderBlock,
+  TRAILER_BYTES,
+  toBundleEntry,
+  writeHeader,
+} from "./tar-header.ts";
 
-/** Archive bytes read without reaching a new entry or its data. This bounds oversized headers. */
+/** The records of a pax header, which are read into memory. */
 const BUNDLE_HEADER_BYTES_MAX = 1024 * 1024;
+const NOT_A_BUNDLE = "not a Skein bundle archive";
+const ZEROS = Buffer.alloc(BLOCK_BYTES);
 
-/** Must consume all of `contents` before it resolves. Only files have contents. */
-export type BundleEntryHandler = (
-  entry: BundleEntry,
-  contents: AsyncIterable<Uint8Array>,
-) => Promise<void>;
+export interface ArchiveHeader {
+  readonly entry: BundleEntry;
+  /** As it is in the archive. */
+  readonly bytes: Buffer;
+}
+
+/** Undefined once it has read the first block of the trailer. Throws if there is no header. */
+export async function readHeader(reader: ByteReader): Promise<ArchiveHeader | undefined> {
+  const bytes = await reader.read(BLOCK_BYTES);
+  const first = parseHeaderBlock(bytes);
+  if (first === undefined && bytes.equals(ZEROS)) return undefined;
+  if (first?.type !== PAX_TYPE) return { entry: requireEntry(first), bytes };
+
+  if (first.size > BUNDLE_HEADER_BYTES_MAX) throw new Error("a header is too long");
+  const rest = await reader.read(first.size + countPadding(first.size) + BLOCK_BYTES);
+  const second = parseHeaderBlock(rest.subarray(-BLOCK_BYTES));
+  const block = second && applyPaxRecords(second, rest.subarray(0, first.size));
+  return { entry: requireEntry(block), bytes: Buffer.concat([bytes, rest]) };
+}
+
+function requireEntry(block: HeaderBlock | undefined): BundleEntry {
+  if (block === undefined) throw new Error(NOT_A_BUNDLE);
+  const entry = toBundleEntry(block);
+  if (entry === undefined) throw new Error(`${block.name} is not a file, directory or link`);
+  return entry;
+}
+
+/** Reads a file's contents from `reader`, or none of them. */
+export type BundleEntryHandler = (entry: BundleEntry, reader: ByteReader) => Promise<void>;
 
 /** The error completes a sentence about the archive. `onEntry` may already have seen entries. */
 export async function readBundleArchive(
@@ -27,40 +63,20 @@ export async function readBundleArchive(
   onEntry: BundleEntryHandler,
 ): Promise<Result<BlobInfo, string>> {
   const hash = createHash("sha256");
-  let bytes = 0;
-  /** Bytes since the last entry or chunk of one. The header parser may be buffering these. */
-  let unread = 0;
-  const counted = new Transform({
-    transform: (chunk: Uint8Array, _encoding, done) => {
+  async function* hashed(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of source) {
       hash.update(chunk);
-      bytes += chunk.length;
-      unread += chunk.length;
-      done(unread > BUNDLE_HEADER_BYTES_MAX ? new Error("a header is too long") : null, chunk);
-    },
-  });
-  const extract = tar.extract();
-  const entries = async (): Promise<void> => {
-    const rules = new BundleArchiveValidator();
-    for await (const found of extract) {
-      unread = 0;
-      const entry = parseTarHeader(found.header);
-      if (entry === undefined)
-        throw new Error(`${found.header.name} is not a file, directory or link`);
-      const problem = rules.add(entry);
-      if (problem !== undefined) throw new Error(problem);
-      await onEntry(
-        entry,
-        watched(found, () => (unread = 0)),
-      );
+      yield chunk;
     }
-    const problem = rules.end();
-    if (problem !== undefined) throw new Error(problem);
-  };
-  const [fed, read] = await Promise.allSettled([pipeline(source, counted, extract), entries()]);
-  // Prefer the entry reader's error, because it is the root cause.
-  for (const end of [read, fed])
-    if (end.status === "rejected") return fail(errorMessage(end.reason));
-  return ok({ digest: `sha256:${hash.digest("hex")}`, bytes });
+  }
+
+  const read = await walkArchive(hashed(), async ({ entry }, reader) => {
+    const bytes = getContentBytes(entry);
+    const end = reader.position + bytes + countPadding(bytes);
+    await onEntry(entry, reader);
+    await reader.skip(end - reader.position);
+  });
+  return read.ok ? ok({ digest: `sha256:${hash.digest("hex")}`, bytes: read.value }) : read;
 }
 
 /**
@@ -69,26 +85,45 @@ export async function readBundleArchive(
  */
 export async function checkBundleArchive(
   source: AsyncIterable<Uint8Array>,
-): Promise<Result<BlobInfo, string>> {
-  const reading: Promise<Result<BlobInfo, string>>[] = [];
-  const again = createTarStream(async (pack) => {
-    const onEntry: BundleEntryHandler = (entry, contents) =>
-      appendTarEntry(pack, entry, entry.kind === "file" && entry.bytes > 0 ? contents : undefined);
-    reading.push(readBundleArchive(source, onEntry));
-    await reading[0];
+): Promise<Result<undefined, string>> {
+  let isCanonical = true;
+  const read = await walkArchive(source, async ({ entry, bytes }, reader) => {
+    const expected = Buffer.allocUnsafe(measureHeader(entry));
+    writeHeader(entry, expected, 0);
+    await reader.skip(getContentBytes(entry));
+    const padding = await reader.read(countPadding(getContentBytes(entry)));
+    isCanonical &&= expected.equals(bytes) && isZero(padding);
   });
-  const info = await digestArchive(again);
-  const read = await reading[0];
-  if (read?.ok !== true) return read ?? fail("the archive was not read");
-  return info.digest === read.value.digest ? read : fail("not a Skein bundle archive");
+  // A broken rule says more, so it comes first.
+  if (!read.ok) return read;
+  return isCanonical ? ok(undefined) : fail(NOT_A_BUNDLE);
 }
 
-async function* watched(
-  contents: AsyncIterable<Uint8Array>,
-  onChunk: () => void,
-): AsyncGenerator<Uint8Array> {
-  for await (const chunk of contents) {
-    onChunk();
-    yield chunk;
+/** Returns the archive's length. `visit` consumes an entry's contents and their padding. */
+async function walkArchive(
+  source: AsyncIterable<Uint8Array>,
+  visit: (header: ArchiveHeader, reader: ByteReader) => Promise<void>,
+): Promise<Result<number, string>> {
+  const reader = new ByteReader(source, "the archive");
+  const rules = new BundleArchiveValidator();
+  try {
+    for (let header = await readHeader(reader); header; header = await readHeader(reader)) {
+      const problem = rules.add(header.entry);
+      if (problem !== undefined) return fail(problem);
+      await visit(header, reader);
+    }
+
+    const problem = rules.end();
+    if (problem !== undefined) return fail(problem);
+    const hasTrailer = isZero(await reader.read(TRAILER_BYTES - BLOCK_BYTES));
+    return hasTrailer && (await reader.isAtEnd()) ? ok(reader.position) : fail(NOT_A_BUNDLE);
+  } catch (error) {
+    return fail(errorMessage(error));
+  } finally {
+    await reader.close();
   }
+}
+
+function isZero(bytes: Buffer): boolean {
+  return ZEROS.compare(bytes, 0, bytes.length, 0, bytes.length) === 0;
 }

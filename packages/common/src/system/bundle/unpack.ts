@@ -2,64 +2,97 @@
  * Unpacks an archive into a read-only directory. Symbolic links are created last, so nothing is
  * written through a link.
  */
-import { promises as fs, type PathLike } from "node:fs";
-import { dirname, join } from "node:path";
+import { promises as fs } from "node:fs";
+import { dirname } from "node:path";
+import type { BundleEntry } from "../../bundle/archive-rules.ts";
 import type { WritePriority } from "../../disk-policy.ts";
+import { errorMessage } from "../../error-message.ts";
 import { fail, type Result } from "../../result.ts";
+import { toBlocks } from "../fs/blocks.ts";
 import { requireRoom } from "../fs/disk-space.ts";
-import { encodeFileName } from "../fs/file-names.ts";
+import {
+  BATCH_BYTES,
+  BATCHED_FILE_BYTES_MAX,
+  type BundleDisk,
+  FILE_JOBS,
+  getReadOnlyMode,
+  locateEntry,
+  WRITABLE_DIRECTORY_MODE,
+} from "./file-batches.ts";
 import type { BlobInfo } from "./pack.ts";
-import { readBundleArchive } from "./read-archive.ts";
+import { type BundleEntryHandler, readBundleArchive } from "./read-archive.ts";
+import { BLOCK_BYTES, getContentBytes } from "./tar-header.ts";
 
-const WRITABLE = 0o700;
-/** Read-only modes: one for directories and programs, one for other files. */
-const READ_EXECUTE = 0o555;
-const READ = 0o444;
+/** What even the smallest file takes on most disks. */
+const DISK_BLOCK_BYTES = 4096;
 
 /** `root` must not exist. An error may leave a partial tree there. A `NoRoomError` is thrown. */
 export async function unpackBundleArchive(
   source: AsyncIterable<Uint8Array>,
   root: string,
   priority: WritePriority = "normal",
+  disk: BundleDisk = FILE_JOBS,
 ): Promise<Result<BlobInfo, string>> {
-  const directories: PathLike[] = [root];
-  const links: { readonly path: PathLike; readonly target: string }[] = [];
-  await fs.mkdir(root, { mode: WRITABLE });
+  const directories: BundleEntry[] = [{ kind: "directory", path: "" }];
+  const links: BundleEntry[] = [];
+  let batch = { entries: [] as BundleEntry[], contents: [] as Buffer[], bytes: 0 };
   let room = Promise.resolve();
-  const unpacked = await readBundleArchive(source, async (entry, contents) => {
-    const bytes = entry.kind === "file" ? entry.bytes : 0;
-    room = requireRoom(dirname(root), { bytes, files: links.length + 1, priority });
-    await room;
 
-    const path = encodeFileName(join(root, entry.path));
-    if (entry.kind === "link") links.push({ path, target: entry.target });
-    else if (entry.kind === "directory") {
-      await fs.mkdir(path, { mode: WRITABLE });
-      directories.push(path);
-    } else await writeFile(path, entry.isExecutable ? READ_EXECUTE : READ, contents);
-  });
-  // The reader keeps only the message of a refusal.
-  await room;
-  if (!unpacked.ok) return unpacked;
+  const reserve = (entries: readonly BundleEntry[]): Promise<void> => {
+    const bytes = entries.reduce((sum, entry) => sum + measureOnDisk(entry), 0);
+    room = requireRoom(dirname(root), { bytes, files: links.length + entries.length, priority });
+    return room;
+  };
+  const flush = async (): Promise<void> => {
+    const { entries, contents } = batch;
+    batch = { entries: [], contents: [], bytes: 0 };
+    await reserve(entries);
+    await disk.writeBatch(root, entries, Buffer.concat(contents));
+  };
+  const onEntry: BundleEntryHandler = async (entry, reader) => {
+    const bytes = getContentBytes(entry);
+    if (entry.kind === "link") return void links.push(entry);
+    if (entry.kind === "directory") directories.push(entry);
+    if (bytes > BATCHED_FILE_BYTES_MAX) {
+      await flush();
+      await reserve([entry]);
+      return writeLargeFile(root, entry, reader.stream(bytes));
+    }
+
+    batch.entries.push(entry);
+    batch.contents.push(await reader.read(bytes));
+    batch.bytes += BLOCK_BYTES + bytes;
+    if (batch.bytes >= BATCH_BYTES) await flush();
+  };
+
+  await fs.mkdir(root, { mode: WRITABLE_DIRECTORY_MODE });
+  let unpacked = await readBundleArchive(source, onEntry);
   try {
-    for (const { path, target } of links) await fs.symlink(encodeFileName(target), path);
-    for (const path of directories.reverse()) await fs.chmod(path, READ_EXECUTE);
+    if (unpacked.ok) {
+      await flush();
+      await disk.sealEntries(root, [...links, ...directories.reverse()]);
+    }
   } catch (error) {
-    return fail(String(error));
+    unpacked = fail(errorMessage(error));
   }
+  // The result keeps only the message of a refusal.
+  await room;
   return unpacked;
 }
 
-async function writeFile(
-  path: PathLike,
-  mode: number,
+function measureOnDisk(entry: BundleEntry): number {
+  return Math.max(getContentBytes(entry), DISK_BLOCK_BYTES);
+}
+
+async function writeLargeFile(
+  root: string,
+  entry: BundleEntry,
   contents: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  const file = await fs.open(path, "wx", 0o600);
+  const file = await fs.open(locateEntry(root, entry), "wx", 0o600);
   try {
-    for await (const chunk of contents) await file.writeFile(chunk);
-    // The mode must not depend on the umask, because a task may run as another user.
-    await file.chmod(mode);
+    for await (const block of toBlocks(contents, { reuse: true })) await file.writeFile(block);
+    await file.chmod(getReadOnlyMode(entry));
   } finally {
     await file.close();
   }

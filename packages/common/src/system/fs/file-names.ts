@@ -34,14 +34,17 @@ export function encodeFileName(name: string): string | Buffer {
 
 /** Sorted. */
 export function listFileNames(directory: string): readonly string[] {
-  return readdirSync(encodeFileName(directory), "buffer").map(decodeFileName).sort();
+  return readdirSync(encodeFileName(directory), "latin1").map(decodeLatin1Name).sort();
 }
 
-/** Like `listFileNames`. A buffer for each name would take several times the time and memory. */
+/** Like `listFileNames`. */
 export async function readFileNames(directory: string): Promise<readonly string[]> {
-  const names = await fs.readdir(encodeFileName(directory), "latin1");
-  const decode = (name: string): string => decodeFileName(Buffer.from(name, "latin1"));
-  return names.map((name) => (/[\x80-\xff]/.test(name) ? decode(name) : name)).sort();
+  return (await fs.readdir(encodeFileName(directory), "latin1")).map(decodeLatin1Name).sort();
+}
+
+/** `name` has a character for each byte. A buffer would take several times the time and memory. */
+export function decodeLatin1Name(name: string): string {
+  return /[\x80-\xff]/.test(name) ? decodeFileName(Buffer.from(name, "latin1")) : name;
 }
 
 export function readLinkTarget(path: string): string {

@@ -124,8 +124,8 @@ export class ManagerApi {
       await this.#tasks.serve(request, request.incoming, request.response);
       return SENT_REPLY;
     });
-    const upload = this.#streamed(async ({ incoming, response }) => {
-      await uploads.serve(incoming, response);
+    const upload = this.#streamed(async ({ incoming, response, query }) => {
+      await uploads.serve(incoming, response, query.get("base") ?? undefined);
       return SENT_REPLY;
     });
     const { images } = backend;

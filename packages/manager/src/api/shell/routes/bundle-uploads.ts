@@ -1,6 +1,7 @@
 /**
  * POST /skein/v1/bundles: streams an archive to disk, with backpressure. Responds once a majority
  * of the managers has the archive. A separate request then gives it a name (bundles.ts).
+ * With `?base=DIGEST`, the body is a delta from that archive.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -24,8 +25,8 @@ export class BundleUploads {
     this.#backend = backend;
   }
 
-  async serve(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-    const reply = await this.#receive(incoming);
+  async serve(incoming: IncomingMessage, response: ServerResponse, base?: string): Promise<void> {
+    const reply = await this.#receive(incoming, base);
     // Close the connection, or the rest of a rejected body would be read as the next request.
     if (!incoming.complete) {
       response.setHeader("Connection", "close");
@@ -34,7 +35,7 @@ export class BundleUploads {
     if (!response.destroyed) await sendReply(reply, response, undefined);
   }
 
-  async #receive(incoming: IncomingMessage): Promise<Reply> {
+  async #receive(incoming: IncomingMessage, base: string | undefined): Promise<Reply> {
     const { bundles } = this.#backend;
     if (bundles === undefined) {
       return errorReply(
@@ -48,13 +49,17 @@ export class BundleUploads {
       const remedy = "Exclude files with .skeinignore.";
       return errorReply(400, "bundle-refused", `Cannot push a bundle: ${reason}\n${remedy}`);
     }
+    if (base !== undefined && !bundles.has(base)) {
+      const reason = "this manager does not have the base of the delta\nUpload the whole archive.";
+      return errorReply(404, "bundle-archive-missing", `Cannot push a bundle: ${reason}`);
+    }
     if (this.#count >= BUNDLE_PUSHES_MAX) {
       const reason = `${BUNDLE_PUSHES_MAX} other uploads to this manager are in progress`;
       return errorReply(503, "overloaded", `Cannot push a bundle: ${reason}\nTry again.`);
     }
     this.#count += 1;
     try {
-      const received = await bundles.receive(withIdleTimeout(incoming, this.#idleMs));
+      const received = await bundles.receive(withIdleTimeout(incoming, this.#idleMs), base);
       if (!received.ok) {
         return errorReply(400, "bundle-refused", `Cannot push a bundle: ${received.error}`);
       }
