@@ -2,17 +2,20 @@
  * Transfers archives between managers and to nodes, with real disks and connections but no cluster.
  * The test sets each manager's store directly.
  */
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { promises as fs } from "node:fs";
 import os from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { bundleId, clusterId, nodeId, raftId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { noMetrics } from "@skein/common/io/metrics";
 import type { Listener } from "@skein/common/io/network";
 import { fetchArchive } from "@skein/common/system/bundle/archive-link";
 import { BlobStore } from "@skein/common/system/bundle/blob-store";
+import { compareArchives, encodeDelta } from "@skein/common/system/bundle/delta";
 import { listBundleDirectory } from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
@@ -36,6 +39,7 @@ import { until } from "../support/wait.ts";
 
 const CLUSTER = clusterId("c1");
 const clock = systemClock();
+const FILE_THREAD = new URL("../../packages/worker/dist/file-thread.mjs", import.meta.url);
 const MINUTE_MS = 60_000;
 /** Moves the clock forward, because managers and nodes wait ten minutes before deleting. */
 let aheadMs = 0;
@@ -137,7 +141,7 @@ describe("archive transfer", function () {
   }
 
   async function pack(path: string): Promise<AsyncIterable<Uint8Array>> {
-    const listing = await listBundleDirectory(path);
+    const listing = listBundleDirectory(path);
     if (!listing.ok) throw new Error(listing.error);
     return packDirectory(path, listing.value.entries);
   }
@@ -301,6 +305,136 @@ describe("archive transfer", function () {
       yield* source;
     })();
     expect((await digestArchive(complete)).digest).to.equal(digest);
+  });
+
+  describe("an edit", () => {
+    let managers: readonly [Member, Member];
+    let source: string;
+    let cache: BundleCache;
+    let base: string;
+    /** The archives that the managers have sent whole, or from an offset on. */
+    let sent: string[];
+
+    const locate = (digest: string, path = ""): string =>
+      join(root, "worker", digest.slice(7), path);
+    const open = (digest: string) => cache.open(digest, () => undefined, true);
+
+    async function commit(received: Awaited<ReturnType<BundleStore["receive"]>>): Promise<string> {
+      const { digest, bytes } = received.ok ? received.value : expect.fail(received.error);
+      expect(digest).to.equal((await digestArchive(await pack(source))).digest);
+      for (const manager of managers) manager.commit(digest, bytes);
+      return digest;
+    }
+
+    async function packEdit(): Promise<AsyncIterable<Uint8Array>> {
+      const before = await buffer(await pack(source));
+      await fs.writeFile(join(source, "server.js"), "two");
+      await fs.rm(join(source, "lib/7"));
+      await fs.symlink("lib/8", join(source, "link"));
+      return encodeDelta(compareArchives(Readable.from([before]), await pack(source)));
+    }
+
+    async function pushEdit(): Promise<string> {
+      return commit(await managers[0].bundles.receive(await packEdit(), base));
+    }
+
+    async function expectIntact(digest: string): Promise<void> {
+      expect(await open(digest)).to.equal(undefined);
+      expect((await digestArchive(await pack(locate(digest)))).digest).to.equal(digest);
+    }
+
+    async function damage(path: string): Promise<void> {
+      const bytes = await fs.readFile(path);
+      await fs.writeFile(path, bytes.fill("x", 100_000, 100_001));
+    }
+
+    beforeEach(async () => {
+      managers = [await start(0), await start(1)];
+      source = await directory("one");
+      await fs.mkdir(join(source, "lib"));
+      // With this many, the node needs its thread.
+      for (let at = 0; at < 250; at += 1) await fs.writeFile(join(source, `lib/${at}`), `${at}`);
+      cache = new BundleCache({
+        directory: join(root, "worker"),
+        network: await createNetwork("w1", "worker"),
+        managers: () => managers.map(({ address }) => address),
+        ...{ clock: ahead, log: silentLog, metrics: noMetrics, threadProgram: FILE_THREAD },
+      });
+      base = await commit(await managers[0].bundles.receive(await pack(source)));
+      await expectIntact(base);
+
+      sent = [];
+      for (const { files } of managers) {
+        const read = files.read.bind(files);
+        files.read = (digest, from) => {
+          sent.push(digest);
+          return read(digest, from);
+        };
+      }
+    });
+
+    it("travels as a delta, and shares no file with the version before", async () => {
+      // The node's most recent bundle is no version of this one.
+      const other = await push(managers[0], "other");
+      await open(other.digest);
+      aheadMs += 1000;
+      await open(other.digest);
+      sent = [];
+
+      const digest = await pushEdit();
+      await expectIntact(digest);
+      expect(sent).to.deep.equal([]);
+      for (const path of ["data", "lib/8"]) {
+        await fs.chmod(locate(digest, path), 0o600);
+        await fs.writeFile(locate(digest, path), "a task's write");
+      }
+      expect((await digestArchive(await pack(locate(base)))).digest).to.equal(base);
+      await expectIntact(digest);
+    });
+
+    const CHANGES: Readonly<Record<string, (path: string) => Promise<unknown>>> = {
+      "has other bytes": (path) => fs.writeFile(path, "999"),
+      "is longer": (path) => fs.appendFile(path, "9"),
+      "is gone": (path) => fs.rm(path),
+      "is a pipe": (path) => fs.rm(path).then(() => execFileSync("mkfifo", [path])),
+    };
+    for (const [name, change] of Object.entries(CHANGES)) {
+      it(`comes whole if a file of the node's base ${name}`, async () => {
+        for (const path of ["lib", "lib/100"]) await fs.chmod(locate(base, path), 0o700);
+        await change(locate(base, "lib/100"));
+        const digest = await pushEdit();
+        await expectIntact(digest);
+        expect(sent).to.deep.equal([digest]);
+      });
+    }
+
+    it("comes whole to a node that names no base, or one that the managers lack", async () => {
+      const digest = await pushEdit();
+      const deps = {
+        network: await createNetwork("w2", "worker"),
+        managers: () => [managers[0].address],
+      };
+      expect((await digestArchive(fetchArchive(deps, digest))).digest).to.equal(digest);
+      const bases = [
+        { digest: `sha256:${"0".repeat(64)}`, read: () => expect.fail("it was read") },
+      ];
+      expect((await digestArchive(fetchArchive(deps, digest, { bases }))).digest).to.equal(digest);
+    });
+
+    it("comes whole to a manager whose base is damaged", async () => {
+      await damage(managers[1].files.path(base));
+      const digest = await pushEdit();
+      expect(sent).to.deep.equal([digest]);
+      expect((await digestArchive(managers[1].files.read(digest))).digest).to.equal(digest);
+    });
+
+    it("is refused by the first manager if its base is damaged", async () => {
+      await damage(managers[0].files.path(base));
+      const received = await managers[0].bundles.receive(await packEdit(), base);
+      expect(received).to.deep.equal({ ok: false, error: "the archive is damaged" });
+      await until(10_000, "the base is repaired", () => managers[0].bundles.has(base));
+      expect([...managers[0].files.sizes.keys()]).to.deep.equal([base]);
+    });
   });
 
   describe("a layer for many workers", function () {

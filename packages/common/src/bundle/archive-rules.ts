@@ -26,23 +26,25 @@ export type BundleEntry =
 
 /** The kernel also treats a chain of more links as a loop. */
 const LINKS_FOLLOWED_MAX = 40;
+/** Matches a path with a part that is "", "." or "..". */
+const EMPTY_OR_DOTS = /(?:^|\/)\.{0,2}(?:\/|$)/;
 
 export class BundleArchiveValidator {
   readonly #directories = new Set<string>([""]);
   readonly #links = new Map<string, string>();
-  #last: readonly string[] = [];
+  #lastKey = "";
   #entries = 0;
   #bytes = 0;
 
   /** Checks the next entry. Returns the reason if the entry is refused. */
   add(entry: BundleEntry): string | undefined {
     const { path } = entry;
-    const parts = path.split("/");
+    const key = toSortKey(path);
     this.#entries += 1;
     if (entry.kind === "file") this.#bytes += entry.bytes;
-    const problem = this.#checkName(path, parts) ?? this.#checkSize();
+    const problem = this.#checkName(path, key) ?? this.#checkSize();
     if (problem !== undefined) return problem;
-    this.#last = parts;
+    this.#lastKey = key;
     if (entry.kind === "directory") this.#directories.add(path);
     if (entry.kind === "link") this.#links.set(path, entry.target);
     return undefined;
@@ -57,17 +59,18 @@ export class BundleArchiveValidator {
     return undefined;
   }
 
-  #checkName(path: string, parts: readonly string[]): string | undefined {
-    const quoted = JSON.stringify(path);
+  #checkName(path: string, key: string): string | undefined {
     if (path.length > BUNDLE_PATH_MAX) return `a path is too long (${path.length} characters)`;
-    if (path.includes("\0") || path.includes("\uFFFD"))
-      return `${quoted} is not a valid UTF-8 name`;
-    if (parts.some((part) => part === "" || part === "." || part === "..")) {
-      return `${quoted} is outside the bundle`;
-    }
-    if (comparePathParts(this.#last, parts) >= 0) return `${quoted} is a duplicate or out of order`;
-    const parent = parts.slice(0, -1).join("/");
-    return this.#directories.has(parent) ? undefined : `${quoted} has no parent directory`;
+    const fault = this.#findNameFault(path, key);
+    return fault && `${JSON.stringify(path)} ${fault}`;
+  }
+
+  #findNameFault(path: string, key: string): string | undefined {
+    if (path.includes("\0") || path.includes("\uFFFD")) return "is not a valid UTF-8 name";
+    if (EMPTY_OR_DOTS.test(path)) return "is outside the bundle";
+    if (key <= this.#lastKey) return "is a duplicate or out of order";
+    const parent = path.slice(0, Math.max(0, path.lastIndexOf("/")));
+    return this.#directories.has(parent) ? undefined : "has no parent directory";
   }
 
   #checkSize(): string | undefined {
@@ -112,12 +115,7 @@ export function checkBundleEntries(entries: readonly BundleEntry[]): string | un
   return rules.end();
 }
 
-/** Orders paths part by part, by code unit. A directory comes before its contents (A2). */
-export function comparePathParts(a: readonly string[], b: readonly string[]): number {
-  const shared = Math.min(a.length, b.length);
-  for (let at = 0; at < shared; at += 1) {
-    const [left = "", right = ""] = [a[at], b[at]];
-    if (left !== right) return left < right ? -1 : 1;
-  }
-  return a.length - b.length;
+/** Keys order paths part by part, by code unit. A directory comes before its contents (A2). */
+export function toSortKey(path: string): string {
+  return path.replaceAll("/", "\0");
 }

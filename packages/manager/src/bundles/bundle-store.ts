@@ -184,8 +184,10 @@ export class BundleStore {
     source: AsyncIterable<Uint8Array>,
     base?: string,
   ): Promise<Result<BlobInfo, string>> {
-    const archive = base === undefined ? source : applyDelta(source, this.#readVerified(base));
-    const received = await this.#deps.files.receive(archive);
+    const { files } = this.#deps;
+    const archive =
+      base === undefined ? source : applyDelta(source, this.#readVerified(base, files.scan(base)));
+    const received = await files.receive(archive);
     if (!received.ok) return received;
     const { digest } = received.value;
     const safe = await this.awaitMajority(digest, "keep", base);
@@ -275,7 +277,7 @@ export class BundleStore {
     const base = index === undefined ? undefined : offered[index];
     // If damage here spoils the delta, the receiver asks for the whole archive, which is verified.
     if (base !== undefined) {
-      const parts = compareArchives(files.read(base), files.read(digest));
+      const parts = compareArchives(files.scan(base), files.scan(digest));
       return sendArchive(stream, bytes, encodeDelta(parts), index);
     }
 
@@ -299,10 +301,13 @@ export class BundleStore {
   }
 
   /** Streams an archive and verifies its digest. A damaged archive is fetched again. */
-  async *#readVerified(digest: string): AsyncGenerator<Uint8Array> {
+  async *#readVerified(
+    digest: string,
+    source?: AsyncIterable<Uint8Array>,
+  ): AsyncGenerator<Uint8Array> {
     const { files, log } = this.#deps;
     const hash = createHash("sha256");
-    for await (const chunk of files.read(digest)) {
+    for await (const chunk of source ?? files.read(digest)) {
       hash.update(chunk);
       yield chunk;
     }
@@ -356,7 +361,7 @@ export class BundleStore {
     let isDelta = false;
     const read = (base: string): AsyncIterable<Uint8Array> => {
       isDelta = true;
-      return files.read(base);
+      return files.scan(base);
     };
     const bases = known
       .filter((base) => this.has(base))

@@ -15,6 +15,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, promises as fs, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import type { BundleEntry } from "@skein/common/bundle/archive-rules";
 import type { WritePriority } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { Clock } from "@skein/common/io/clock";
@@ -23,11 +24,13 @@ import type { Metrics } from "@skein/common/io/metrics";
 import type { Network } from "@skein/common/io/network";
 import { ok, type Result } from "@skein/common/result";
 import { type DeltaBase, fetchArchive } from "@skein/common/system/bundle/archive-link";
+import type { BundleListing } from "@skein/common/system/bundle/list-directory";
 import { digestArchive, packDirectory } from "@skein/common/system/bundle/pack";
 import { unpackBundleArchive } from "@skein/common/system/bundle/unpack";
 import { NoRoomError } from "@skein/common/system/fs/disk-space";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { makeSearchableDirectory } from "@skein/common/system/fs/searchable-directory";
+import { BoundedCache } from "@skein/common/system/image/bounded-cache";
 import { CLOSED_BUNDLE_MODE } from "../engine/bundle-access.ts";
 import { MOUNTED_BUNDLES } from "../engine/engine.ts";
 import { FileThread } from "./file-thread.ts";
@@ -36,6 +39,8 @@ import { FileThread } from "./file-thread.ts";
 const UNUSED_BUNDLE_RETENTION_MS = 10 * 60_000;
 /** Fetches of a bundle that arrive with the wrong digest, before its task is rejected. */
 const BUNDLE_TRIES_MAX = 3;
+/** A listing of 100,000 files takes some 15 MB. */
+const KEPT_LISTINGS_MAX = 4;
 /** Entries with other names in the directory are not bundles. */
 const BUNDLE_NAME = /^[0-9a-f]{64}(?:\.|$)/;
 
@@ -62,6 +67,8 @@ export class BundleCache {
   readonly #since: number;
   readonly #mounted: string;
   readonly #thread: FileThread;
+  /** By path: the entries of the bundles that were verified last, which spare a listing. */
+  readonly #entries = new BoundedCache<readonly BundleEntry[]>(KEPT_LISTINGS_MAX);
   readonly directory: string;
 
   constructor(options: BundleCacheOptions) {
@@ -188,7 +195,8 @@ export class BundleCache {
 
   async *#pack(path: string): AsyncIterable<Uint8Array> {
     const disk = this.#thread.openDisk();
-    const listing = await disk.listBundleDirectory(path);
+    const entries = this.#entries.get(path);
+    const listing = entries ? ok({ entries }) : await disk.listBundleDirectory(path);
     if (!listing.ok) throw new Error(listing.error);
     yield* packDirectory(path, listing.value.entries, disk);
   }
@@ -208,9 +216,10 @@ export class BundleCache {
       if (unpacked.value.digest !== digest) return ok(false);
 
       if (dirname(path) !== this.#mounted) await fs.chmod(incoming, CLOSED_BUNDLE_MODE); // C3
-      const listing = await disk.listBundleDirectory(incoming);
+      const { entries } = unpacked.value;
+      const stamp = await this.#stamp(incoming, entries);
       await fs.rename(incoming, path);
-      if (listing.ok) this.#stamps.set(path, listing.value.stamp);
+      this.#recordIntact(path, { entries, stamp });
       return ok(true);
     } finally {
       if (existsSync(incoming)) await removeTree(incoming);
@@ -219,15 +228,31 @@ export class BundleCache {
 
   /** C1: verifies all contents on first use and after a change. */
   async #verify(path: string, digest: string): Promise<boolean> {
+    if (!existsSync(path)) return false;
+    const known = this.#entries.get(path);
+    const current = known && (await this.#stamp(path, known).catch(() => undefined));
+    if (current !== undefined && current === this.#stamps.get(path)) return true;
+
     const disk = this.#thread.openDisk();
-    const listing = existsSync(path) ? await disk.listBundleDirectory(path) : undefined;
-    if (!listing?.ok) return false;
+    const listing = await disk.listBundleDirectory(path);
+    if (!listing.ok) return false;
     const { entries, stamp } = listing.value;
-    if (this.#stamps.get(path) === stamp) return true;
-    const info = await digestArchive(packDirectory(path, entries, disk)).catch(() => undefined);
-    if (info?.digest !== digest) return false;
-    this.#stamps.set(path, stamp);
+    if (this.#stamps.get(path) !== stamp) {
+      const info = await digestArchive(packDirectory(path, entries, disk)).catch(() => undefined);
+      if (info?.digest !== digest) return false;
+    }
+    this.#recordIntact(path, listing.value);
     return true;
+  }
+
+  async #stamp(path: string, entries: readonly BundleEntry[]): Promise<string> {
+    const paths = entries.map((entry) => entry.path);
+    return await this.#thread.openDisk().stampBundlePaths(path, paths);
+  }
+
+  #recordIntact(path: string, { entries, stamp }: BundleListing): void {
+    this.#stamps.set(path, stamp);
+    this.#entries.set(path, entries);
   }
 }
 

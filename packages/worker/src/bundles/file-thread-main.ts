@@ -13,5 +13,8 @@ function runJob({ name, args }: FileJob): FileJobResult {
   }
 }
 
-// oxlint-disable-next-line unicorn/require-post-message-target-origin
-parentPort?.on("message", (job: FileJob) => parentPort?.postMessage(runJob(job)));
+parentPort?.on("message", (job: FileJob) => {
+  const result = runJob(job);
+  const batch = result.ok && result.value instanceof Uint8Array ? result.value.buffer : undefined;
+  parentPort?.postMessage(result, batch instanceof ArrayBuffer ? [batch] : []);
+});

@@ -44,6 +44,10 @@ export class FileThread {
         const few = FILE_JOBS.listBundleDirectory(root, INLINE_ENTRIES_MAX);
         return few.ok ? few : this.#run("listBundleDirectory", [root]);
       },
+      stampBundlePaths: (...args) =>
+        isInline(args[1])
+          ? FILE_JOBS.stampBundlePaths(...args)
+          : this.#run("stampBundlePaths", args),
       packBatch: (...args) =>
         isInline(args[1]) ? FILE_JOBS.packBatch(...args) : this.#run("packBatch", args),
       writeBatch: (...args) =>

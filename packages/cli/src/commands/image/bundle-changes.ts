@@ -60,18 +60,20 @@ export function compareWithRecord(
   entries: readonly StampedEntry[],
 ): BundleChanges {
   const last = readStampRecord<PushRecord>(key);
-  const starts = indexRecord(last);
-  const identities = entries.map(identifyEntry);
   const lengths = entries.map(measureEntry);
+  const identities = entries.map(identifyEntry);
+  const starts = indexRecord(last);
 
   const runs: Run[] = [];
-  let [bytes, keptBytes] = [0, 0];
-  for (const [at, entry] of entries.entries()) {
-    const [start, length] = [starts.get(identities[at] ?? ""), lengths[at] ?? 0];
+  let bytes = 0;
+  let keptBytes = 0;
+  entries.forEach((entry, at) => {
+    const start = starts.get(identities[at] ?? "");
+    const length = lengths[at] ?? 0;
     extendRuns(runs, start === undefined ? [entry] : { start, bytes: length });
     bytes += length;
     if (start !== undefined) keptBytes += length;
-  }
+  });
 
   const isUnchanged = keptBytes === bytes && last?.lengths.length === entries.length;
   return {
@@ -100,10 +102,10 @@ function identifyEntry(entry: StampedEntry): string {
 function indexRecord(record: PushRecord | undefined): ReadonlyMap<string, number> {
   const starts = new Map<string, number>();
   let start = 0;
-  for (const [at, identity] of record?.identities.entries() ?? []) {
+  record?.identities.forEach((identity, at) => {
     if (identity !== "") starts.set(identity, start);
-    start += record?.lengths[at] ?? 0;
-  }
+    start += record.lengths[at] ?? 0;
+  });
   return starts;
 }
 

@@ -52,7 +52,7 @@ export async function buildProject(
 ): Promise<string> {
   const { snapshot, what } = options;
   try {
-    const previous = findSnapshotToShare(build, snapshot);
+    const previous = findSnapshotToShare(snapshot);
     const layout = chooseLayout(build);
     let failure = await createSnapshot(build, { ...options, ...layout }, previous);
 
@@ -92,9 +92,9 @@ export function suggestBuiltCommand(
   ];
 }
 
-/** Shared files are read-only, but that would not keep root's build from changing them. */
-function findSnapshotToShare({ command }: ProjectBuild, snapshot: string): string | undefined {
-  if (command !== undefined && process.getuid?.() === 0) return undefined;
+/** Shared files are read-only, but that would not keep root's builds and tasks from writing. */
+function findSnapshotToShare(snapshot: string): string | undefined {
+  if (process.getuid?.() === 0) return undefined;
   const { project } = parseSnapshotPath(snapshot);
   return listProjectSnapshots(dirname(snapshot)).findLast((each) => each.project === project)?.path;
 }

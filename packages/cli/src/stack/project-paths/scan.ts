@@ -20,6 +20,9 @@ import { listTrackedFiles } from "./git.ts";
 import { countBytes, isKeyFile } from "./guess.ts";
 import { PATH_ENTRIES_MAX, PATH_VOLUME_BYTES_MAX, SCANNED_FILE_BYTES_MAX } from "./limits.ts";
 
+/** The scanned directory is one of the paths, but no entry of a bundle. */
+const PATHS_MAX = PATH_ENTRIES_MAX + 1;
+
 export interface ScanOptions {
   /** Subpaths that are listed as empty, because their files are stored elsewhere. */
   readonly emptied?: readonly string[];
@@ -59,7 +62,7 @@ export function scanPath(source: string, rules: ScanOptions): PathScan {
   const { paths, unlisted, environments } = listPaths(source, rules);
   const key = ["scan", source, rules.skipsHash === true];
   const known: KnownFiles = new Map(rules.isBundle ? readStampRecord<[string, string][]>(key) : []);
-  const hasTooManyEntries = paths.length > PATH_ENTRIES_MAX;
+  const hasTooManyEntries = paths.length > PATHS_MAX;
   let isTruncated = hasTooManyEntries;
   let bytes = 0;
   for (const path of paths) {
@@ -123,8 +126,7 @@ export function listPaths(source: string, rules: ScanOptions, more: readonly str
     ignored?.ignores(`${path}/bin/python`) === false &&
     !fs.lstatSync(join(source, path, "bin/python"), { throwIfNoEntry: false })?.isFile();
   const visit = (path: string, isDirectory: boolean): void => {
-    if (paths.push(path) > PATH_ENTRIES_MAX || !isDirectory || rules.emptied?.includes(path))
-      return;
+    if (paths.push(path) > PATHS_MAX || !isDirectory || rules.emptied?.includes(path)) return;
     try {
       const found = fs
         .readdirSync(encodeFileName(join(source, path)), {

@@ -16,7 +16,7 @@ import type { DiskSpace, WritePriority } from "../../disk-policy.ts";
 import { errorMessage } from "../../error-message.ts";
 import { IMAGE_BYTES_MAX } from "../../image/limits.ts";
 import { fail, ok, type Result } from "../../result.ts";
-import { readBlocks, toBlocks } from "../fs/blocks.ts";
+import { readBlocks, scanBlocks, toBlocks } from "../fs/blocks.ts";
 import { measureDiskSpace, requireRoom } from "../fs/disk-space.ts";
 import { identifyDisk } from "../fs/file-system.ts";
 import { removeTree } from "../fs/remove-tree.ts";
@@ -79,7 +79,7 @@ export class BlobStore {
     try {
       if (expected !== undefined) return ok(await this.receiveBlob(source, expected));
       const check = async (path: string): Promise<void> => {
-        const checked = await checkBundleArchive(readBlocks(path));
+        const checked = await checkBundleArchive(scanBlocks(path));
         if (!checked.ok) throw new Error(checked.error);
       };
       return ok(await this.#store(source, BUNDLE_ARCHIVE_BYTES_MAX, check));
@@ -210,9 +210,13 @@ export class BlobStore {
   }
 
   /** Reads from `position` on. The digest must be in `sizes`. */
-  async *read(digest: string, position = 0): AsyncIterable<Uint8Array> {
-    // The file is opened only now, so a reader that never begins leaves nothing to close.
-    yield* readBlocks(this.path(digest), { start: position });
+  read(digest: string, position = 0): AsyncIterable<Uint8Array> {
+    return readBlocks(this.path(digest), { start: position });
+  }
+
+  /** Like `read`, but each block overwrites the one before. The first opens the file. */
+  scan(digest: string): AsyncIterable<Uint8Array> {
+    return scanBlocks(this.path(digest));
   }
 
   async remove(digest: string): Promise<void> {

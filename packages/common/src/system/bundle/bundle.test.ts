@@ -4,13 +4,19 @@ import os from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect } from "chai";
+import fc from "fast-check";
 import type { Headers } from "tar-stream";
 import tar from "tar-stream";
+import type { BundleEntry } from "../../bundle/archive-rules.ts";
 import { removeTree } from "../fs/remove-tree.ts";
+import { pollUntil } from "../poll.ts";
 import { needLinux } from "../skip.testing.ts";
-import { listBundleDirectory } from "./list-directory.ts";
+import { ByteReader } from "./byte-reader.ts";
+import { applyDelta, compareArchives, encodeDelta } from "./delta.ts";
+import { listBundleDirectory, stampBundlePaths } from "./list-directory.ts";
 import { digestArchive, packDirectory } from "./pack.ts";
-import { checkBundleArchive, readBundleArchive } from "./read-archive.ts";
+import { checkBundleArchive, readBundleArchive, readHeader } from "./read-archive.ts";
+import { countPadding, measureHeader, TRAILER_BYTES, writeHeader } from "./tar-header.ts";
 import { unpackBundleArchive } from "./unpack.ts";
 
 /**
@@ -80,30 +86,49 @@ describe("bundles on disk", () => {
   it("refuse a link that leads out of the directory, by name", async () => {
     await plant(root, { "a.js": "" });
     await fs.symlink("/etc/passwd", join(root, "users"));
-    const listing = await listBundleDirectory(root);
+    const listing = listBundleDirectory(root);
     expect(listing.ok ? "" : listing.error).to.include(
       "users is a link that points outside the bundle",
     );
   });
 
-  it("notice a file that changes while it is packed", async () => {
-    await plant(root, { "a.js": "1234" });
-    const listing = await listBundleDirectory(root);
-    await fs.writeFile(join(root, "a.js"), "12");
-    const packing = digestArchive(packDirectory(root, listing.ok ? listing.value.entries : []));
-    expect(await packing.catch(String)).to.include("a.js changed while it was read");
+  for (const bytes of [4, 512, 600_000]) {
+    it(`notice a file of ${bytes} bytes that shrinks or grows while it is packed`, async () => {
+      await plant(root, { "a.js": "1".repeat(bytes) });
+      const entries = listEntries(root);
+      for (const changed of [bytes - 1, bytes + 1]) {
+        await fs.truncate(join(root, "a.js"), changed);
+        const packing = digestArchive(packDirectory(root, entries));
+        expect(await packing.catch(String)).to.include("a.js changed while it was read");
+      }
+    });
+  }
+
+  it("get a new stamp when a file changes or appears", async () => {
+    await plant(root, FILES);
+    const paths = listEntries(root).map(({ path }) => path);
+    const stamps = new Set([stampBundlePaths(root, paths)]);
+    expect(listBundleDirectory(root)).to.have.nested.property("value.stamp", [...stamps][0]);
+
+    for (const path of ["lib/big", "new", "lib/new"]) {
+      // A change within the same tick of the file system's clock would leave the ctime as it is.
+      const tick = async () => (await fs.stat(join(root, "lib"))).ctimeMs + 20 < Date.now();
+      await pollUntil(tick, { timeoutMs: 10_000, intervalMs: 5 });
+      await fs.writeFile(join(root, path), Buffer.alloc(600_000, 8));
+      stamps.add(stampBundlePaths(root, paths));
+    }
+    expect(stamps.size).to.equal(4);
   });
 
-  it("get a new stamp when a file changes", async () => {
-    await plant(root, FILES);
-    const stamp = async () => {
-      const listing = await listBundleDirectory(root);
-      return listing.ok && listing.value.stamp;
-    };
-    const before = await stamp();
-    expect(await stamp()).to.equal(before);
-    await fs.writeFile(join(root, "lib/big"), Buffer.alloc(600_000, 8));
-    expect(await stamp()).not.to.equal(before);
+  it("come back from several batches, around large files", async () => {
+    const [source, copy] = [join(root, "source"), join(root, "copy")];
+    const sizes = [0, 1, 511, 400_000, 524_288, 524_289, 400_000, 400_000, 524_288, 7];
+    await plant(source, Object.fromEntries(sizes.map((n, at) => [`d/${at}`, `${at}`.repeat(n)])));
+    await unpackBundleArchive(await buildArchive(source), copy);
+    for (const [at, bytes] of sizes.entries())
+      expect((await fs.readFile(join(copy, `d/${at}`), "utf8")) === `${at}`.repeat(bytes)).to.equal(
+        true,
+      );
   });
 
   describe("refuse an unsafe archive", () => {
@@ -191,6 +216,169 @@ describe("bundles on disk", () => {
   });
 });
 
+describe("the headers of a bundle's archive", () => {
+  // The lengths are around those of ustar's fields, and those at which a pax record gains a digit.
+  const lengths = fc.oneof(
+    ...[
+      [1, 12],
+      [40, 60],
+      [85, 104],
+      [150, 158],
+      [980, 995],
+    ].map(([min = 1, max = 1]) => fc.integer({ min, max })),
+  );
+  const part = fc
+    .tuple(fc.constantFrom("a", "a", "a", "é", "😀", "\n", "="), lengths)
+    .map(([first, length]) => first.padEnd(length, "b"));
+  const paths = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => parts.join("/"));
+  const entries = fc.oneof(
+    fc.record({ kind: fc.constant("directory" as const), path: paths }),
+    fc.record({ kind: fc.constant("link" as const), path: paths, target: paths }),
+    fc.record({
+      kind: fc.constant("file" as const),
+      path: paths,
+      bytes: fc.nat(5000),
+      isExecutable: fc.boolean(),
+    }),
+  );
+
+  /** Earlier releases wrote the archives with this library. */
+  async function packWithLibrary(entry: BundleEntry): Promise<Buffer> {
+    const same = { name: entry.path, mode: 0o755, uid: 0, gid: 0, mtime: new Date(0) };
+    const pack = tar.pack();
+    if (entry.kind === "directory")
+      pack.entry({ ...same, name: `${entry.path}/`, type: "directory" });
+    if (entry.kind === "link") pack.entry({ ...same, type: "symlink", linkname: entry.target });
+    if (entry.kind === "file")
+      pack.entry({ ...same, mode: entry.isExecutable ? 0o755 : 0o644 }, Buffer.alloc(entry.bytes));
+    pack.finalize();
+    return readBytes(pack);
+  }
+
+  it("are the bytes that earlier releases wrote, and give their entry back", () =>
+    fc.assert(
+      fc.asyncProperty(entries, async (entry) => {
+        const bytes = entry.kind === "file" ? entry.bytes : 0;
+        const archive = encodeArchive([[entry, Buffer.alloc(bytes)]]);
+        expect(archive.equals(await packWithLibrary(entry))).to.equal(true);
+        const read = await readHeader(new ByteReader(inChunks(archive, 700), "it"));
+        expect(read?.entry).to.deep.equal({ ...entry });
+        expect(read?.bytes.equals(archive.subarray(0, measureHeader(entry)))).to.equal(true);
+      }),
+      { numRuns: 500 },
+    ));
+
+  it("are refused after a change to any byte of the archive outside a file", () => {
+    const archive = encodeFiles({ a: "1", ["é".repeat(60)]: "2" });
+    const contents = [archive.indexOf("1\0\0", 512), archive.lastIndexOf("2\0\0")];
+    return fc.assert(
+      fc.asyncProperty(
+        fc.nat(archive.length - 1),
+        fc.integer({ min: 1, max: 255 }),
+        async (at, bits) => {
+          const changed = Buffer.from(archive);
+          changed.writeUInt8(archive.readUInt8(at) ^ bits, at);
+          // A pax record has no checksum, so another name there is another valid archive.
+          const isName = at >= archive.indexOf("é") && at < archive.lastIndexOf("\n");
+          const { ok } = await checkBundleArchive(inChunks(changed, 700));
+          if (!isName) expect(ok).to.equal(contents.includes(at));
+        },
+      ),
+      { numRuns: 500 },
+    );
+  });
+});
+
+describe("a delta between archives", () => {
+  const names = fc.constantFrom("a", "a-b", "a.js", "b", "c".repeat(120), "é");
+  const texts = fc
+    .tuple(
+      fc.constantFrom("", "x", "y"),
+      fc.constantFrom(0, 1, 511, 70_000),
+      fc.constantFrom("", "x", "y"),
+    )
+    .map(([head, bytes, tail]) => head + "0".repeat(bytes) + tail);
+  const archives = fc.dictionary(names, texts).map(encodeFiles);
+  const computeDelta = (base: Buffer, next: Buffer, bytes = 4096): Promise<Buffer> =>
+    readBytes(encodeDelta(compareArchives(inChunks(base, bytes), inChunks(next, bytes))));
+
+  it("gives the new archive, however the streams are cut", () =>
+    fc.assert(
+      fc.asyncProperty(
+        archives,
+        archives,
+        fc.integer({ min: 100, max: 100_000 }),
+        async (base, next, bytes) => {
+          const delta = await computeDelta(base, next, bytes);
+          const applied = await readBytes(
+            applyDelta(inChunks(delta, bytes), inChunks(base, bytes)),
+          );
+          expect(applied.equals(next)).to.equal(true);
+        },
+      ),
+    ));
+
+  it("holds only the entries that were added or changed", async () => {
+    const files = Object.fromEntries(Array.from({ length: 1000 }, (_, at) => [`f${at}`, `${at}`]));
+    const { f7: _removed, ...rest } = files;
+    const next = encodeFiles({ ...rest, f3: "x", f500: "longer", added: "new" });
+    expect((await computeDelta(encodeFiles(files), next)).length).to.be.lessThan(4000);
+  });
+
+  it("is refused if it is cut off, goes on after its end, or passes the end of its base", async () => {
+    const [base, next] = [encodeFiles({ a: "1", b: "2" }), encodeFiles({ a: "1", b: "3" })];
+    const delta = await computeDelta(base, next);
+    const apply = (changes: Buffer, old = base) =>
+      readBytes(applyDelta(inChunks(changes, 99), inChunks(old, 99))).catch(String);
+    for (const length of [0, 3, 5, 100, delta.length - 5, delta.length - 1])
+      expect(await apply(delta.subarray(0, length))).to.include("the delta ends early");
+    expect(await apply(Buffer.concat([delta, delta]))).to.include("malformed");
+    expect(await apply(Buffer.alloc(1000))).to.include("malformed");
+    expect(await apply(delta, base.subarray(0, 600))).to.include(
+      "the base of the delta ends early",
+    );
+  });
+
+  it("of random bytes gives no more than it and its base hold", () =>
+    fc.assert(
+      fc.asyncProperty(fc.uint8Array({ max: 3, maxLength: 40 }), async (noise) => {
+        const applied = applyDelta(
+          inChunks(Buffer.from(noise), 7),
+          inChunks(Buffer.alloc(900), 99),
+        );
+        const result = await readBytes(applied).catch((error: Error) => error);
+        if (result instanceof Error) expect(result.message).to.match(/ends early|malformed/);
+        else expect(result.length).to.be.at.most(900 + noise.length);
+      }),
+    ));
+});
+
+function encodeArchive(entries: readonly (readonly [BundleEntry, Buffer])[]): Buffer {
+  const parts = entries.flatMap(([entry, contents]) => {
+    const header = Buffer.alloc(measureHeader(entry), 0xff);
+    writeHeader(entry, header, 0);
+    return [header, contents, Buffer.alloc(countPadding(contents.length))];
+  });
+  return Buffer.concat([...parts, Buffer.alloc(TRAILER_BYTES)]);
+}
+
+function encodeFiles(files: Readonly<Record<string, string>>): Buffer {
+  return encodeArchive(
+    Object.keys(files)
+      .sort()
+      .map((path) => {
+        const contents = Buffer.from(files[path] ?? "");
+        return [{ kind: "file", path, bytes: contents.length, isExecutable: false }, contents];
+      }),
+  );
+}
+
+/** Each chunk overwrites the one before, as when a manager reads its disk. */
+async function* inChunks(all: Buffer, bytes: number): AsyncIterable<Uint8Array> {
+  const chunk = Buffer.alloc(bytes);
+  for (let at = 0; at < all.length; at += bytes) yield chunk.subarray(0, all.copy(chunk, 0, at));
+}
+
 const FILES: Readonly<Record<string, string>> = {
   "server.js": "console.log('hello');\n",
   "lib/big": "7".repeat(600_000),
@@ -211,13 +399,17 @@ async function plant(root: string, files: Readonly<Record<string, string>>): Pro
 
 async function readBytes(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for await (const part of source) parts.push(part);
+  for await (const part of source) parts.push(Buffer.from(part));
   return Buffer.concat(parts);
 }
 
+function listEntries(root: string): readonly BundleEntry[] {
+  const listing = listBundleDirectory(root);
+  return listing.ok ? listing.value.entries : expect.fail(listing.error);
+}
+
 async function buildArchive(root: string): Promise<AsyncIterable<Uint8Array>> {
-  const listing = await listBundleDirectory(root);
-  return packDirectory(root, listing.ok ? listing.value.entries : []);
+  return packDirectory(root, listEntries(root));
 }
 
 async function computeDigest(root: string): Promise<string> {

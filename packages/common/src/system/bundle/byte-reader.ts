@@ -1,4 +1,8 @@
-/** Reads a stream in pieces of the caller's size. Its source must not reuse buffers. */
+/**
+ * Reads a stream in pieces of the caller's size. If the source reuses its buffers, a piece is valid
+ * only until the next call.
+ */
+
 const NOTHING: Buffer = Buffer.alloc(0);
 
 export class ByteReader {
@@ -18,9 +22,10 @@ export class ByteReader {
   /** Exactly `bytes`, in one buffer. */
   async read(bytes: number): Promise<Buffer> {
     if (this.#at + bytes <= this.#chunk.length) return this.#take(bytes);
-    const parts: Buffer[] = [];
-    for await (const part of this.stream(bytes)) parts.push(part);
-    return Buffer.concat(parts);
+    const piece = Buffer.allocUnsafe(bytes);
+    let length = 0;
+    for await (const part of this.stream(bytes)) length += part.copy(piece, length);
+    return piece;
   }
 
   async *stream(bytes: number): AsyncGenerator<Buffer> {

@@ -3,7 +3,7 @@
  * byte for its kind and a length (4 bytes, big endian). They pass through the base once, in order,
  * so the base can be a stream. A delta proves nothing: whoever applies one checks a digest.
  */
-import { comparePathParts } from "../../bundle/archive-rules.ts";
+import { toSortKey } from "../../bundle/archive-rules.ts";
 import { toBlocks } from "../fs/blocks.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { type ArchiveHeader, readHeader } from "./read-archive.ts";
@@ -78,7 +78,10 @@ export async function* applyDelta(
   }
 }
 
-/** Compares two archives entry by entry, in one pass. Both are sorted (A2). */
+/**
+ * Compares two archives entry by entry, in one pass. Both are sorted (A2). If `archive` reuses its
+ * buffers, a part is valid only until the next.
+ */
 export async function* compareArchives(
   base: AsyncIterable<Uint8Array>,
   archive: AsyncIterable<Uint8Array>,
@@ -113,7 +116,7 @@ export async function* compareArchives(
 }
 
 function isBefore({ entry: a }: ArchiveHeader, { entry: b }: ArchiveHeader): boolean {
-  return a.path !== b.path && comparePathParts(a.path.split("/"), b.path.split("/")) < 0;
+  return a.path !== b.path && toSortKey(a.path) < toSortKey(b.path);
 }
 
 function measureBody({ entry }: ArchiveHeader): number {

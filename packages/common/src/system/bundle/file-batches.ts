@@ -5,7 +5,7 @@
 import fs from "node:fs";
 import type { BundleEntry } from "../../bundle/archive-rules.ts";
 import { encodeFileName } from "../fs/file-names.ts";
-import { listBundleDirectory } from "./list-directory.ts";
+import { listBundleDirectory, stampBundlePaths } from "./list-directory.ts";
 import { countPadding, measureEntry, writeHeader } from "./tar-header.ts";
 
 /** A larger file is streamed. */
@@ -19,7 +19,13 @@ export const WRITABLE_DIRECTORY_MODE = 0o700;
 const READ_EXECUTE = 0o555;
 const READ = 0o444;
 
-export const FILE_JOBS = { listBundleDirectory, packBatch, writeBatch, sealEntries };
+export const FILE_JOBS = {
+  listBundleDirectory,
+  stampBundlePaths,
+  packBatch,
+  writeBatch,
+  sealEntries,
+};
 
 type Jobs = typeof FILE_JOBS;
 

@@ -41,10 +41,11 @@ export async function readHeader(reader: ByteReader): Promise<ArchiveHeader | un
   if (first?.type !== PAX_TYPE) return { entry: requireEntry(first), bytes };
 
   if (first.size > BUNDLE_HEADER_BYTES_MAX) throw new Error("a header is too long");
+  const head = Buffer.from(bytes);
   const rest = await reader.read(first.size + countPadding(first.size) + BLOCK_BYTES);
   const second = parseHeaderBlock(rest.subarray(-BLOCK_BYTES));
   const block = second && applyPaxRecords(second, rest.subarray(0, first.size));
-  return { entry: requireEntry(block), bytes: Buffer.concat([bytes, rest]) };
+  return { entry: requireEntry(block), bytes: Buffer.concat([head, rest]) };
 }
 
 function requireEntry(block: HeaderBlock | undefined): BundleEntry {
@@ -87,12 +88,15 @@ export async function checkBundleArchive(
   source: AsyncIterable<Uint8Array>,
 ): Promise<Result<undefined, string>> {
   let isCanonical = true;
+  let expected = Buffer.alloc(0);
   const read = await walkArchive(source, async ({ entry, bytes }, reader) => {
-    const expected = Buffer.allocUnsafe(measureHeader(entry));
+    const length = measureHeader(entry);
+    if (expected.length !== length) expected = Buffer.allocUnsafe(length);
     writeHeader(entry, expected, 0);
+    isCanonical &&= expected.equals(bytes);
     await reader.skip(getContentBytes(entry));
     const padding = await reader.read(countPadding(getContentBytes(entry)));
-    isCanonical &&= expected.equals(bytes) && isZero(padding);
+    isCanonical &&= isZero(padding);
   });
   // A broken rule says more, so it comes first.
   if (!read.ok) return read;
@@ -125,5 +129,5 @@ async function walkArchive(
 }
 
 function isZero(bytes: Buffer): boolean {
-  return ZEROS.compare(bytes, 0, bytes.length, 0, bytes.length) === 0;
+  return ZEROS.subarray(0, bytes.length).equals(bytes);
 }

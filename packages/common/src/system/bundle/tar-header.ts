@@ -33,6 +33,8 @@ const TEMPLATE = Buffer.alloc(BLOCK_BYTES);
 TEMPLATE.write("000000 \0".repeat(3) + "00000000000 ".repeat(2) + " ".repeat(8), MODE.at);
 TEMPLATE.write("ustar\x0000", 257);
 TEMPLATE.write("000000 \0".repeat(2), 329);
+const TEMPLATE_SUM = TEMPLATE.reduce((sum, byte) => sum + byte, 0);
+const NOT_ASCII = /[\x80-\uffff]/;
 
 /** One block. Names have the spelling of the archive, see `escapeBytes`. */
 export interface HeaderBlock {
@@ -93,7 +95,8 @@ function toBlock(entry: BundleEntry): HeaderBlock {
 
 /** Where the name's field begins, after the shortest prefix. Undefined if ustar cannot hold it. */
 function findSplit({ name, target }: HeaderBlock): number | undefined {
-  if (/[^\0-\x7f]/.test(name) || Buffer.byteLength(target) > TARGET.bytes) return undefined;
+  if (NOT_ASCII.test(name)) return undefined;
+  if (target !== "" && Buffer.byteLength(target) > TARGET.bytes) return undefined;
   if (name.length <= NAME.bytes) return 0;
   const slash = name.indexOf("/", name.length - NAME.bytes - 1);
   return slash === -1 || slash > PREFIX.bytes ? undefined : slash + 1;
@@ -111,35 +114,53 @@ function formatPaxRecord(key: string, value: string): string {
 }
 
 function writeBlock(block: HeaderBlock, split: number, out: Buffer, at: number): number {
+  const { name, type, mode, size, target } = block;
   out.set(TEMPLATE, at);
-  out.write(block.name.slice(split), at + NAME.at);
-  if (split > 0) out.write(block.name.slice(0, split - 1), at + PREFIX.at);
-  if (block.target !== "") out.write(block.target, at + TARGET.at);
-  out[at + TYPE_AT] = block.type.charCodeAt(0);
-  writeOctal(block.mode, MODE, out, at);
-  writeOctal(block.size, SIZE, out, at);
-
-  let sum = 0;
-  for (let index = at; index < at + BLOCK_BYTES; index += 1) sum += out[index] ?? 0;
+  const sum =
+    TEMPLATE_SUM +
+    writeText(name.slice(split), out, at + NAME.at) +
+    writeText(name.slice(0, Math.max(0, split - 1)), out, at + PREFIX.at) +
+    writeText(target && Buffer.from(target).toString("latin1"), out, at + TARGET.at) +
+    writeText(type, out, at + TYPE_AT) +
+    writeOctal(mode, MODE, out, at) +
+    writeOctal(size, SIZE, out, at);
   writeOctal(sum, CHECKSUM, out, at);
   out[at + CHECKSUM.at + CHECKSUM.bytes + 1] = 0;
   return at + BLOCK_BYTES;
 }
 
+/** `text` has a character for each byte. Returns what it adds to the template's checksum. */
+function writeText(text: string, out: Buffer, at: number): number {
+  let sum = 0;
+  for (let index = 0; index < text.length; index += 1) {
+    out[at + index] = text.charCodeAt(index);
+    sum += text.charCodeAt(index);
+  }
+  return sum;
+}
+
 const ZERO = 0x30;
 
-function writeOctal(value: number, field: Field, out: Buffer, at: number): void {
+/** Returns what it adds to the template's checksum. */
+function writeOctal(value: number, field: Field, out: Buffer, at: number): number {
   let rest = value;
-  for (let index = field.bytes - 1; index >= 0; index -= 1, rest = Math.floor(rest / 8))
+  let sum = 0;
+  for (let index = field.bytes - 1; index >= 0; index -= 1) {
     out[at + field.at + index] = ZERO + (rest % 8);
+    sum += rest % 8;
+    rest = Math.floor(rest / 8);
+  }
+  return sum;
 }
 
 /** Undefined if the block is no header. The checksum is not read: a digest covers the archive. */
 export function parseHeaderBlock(block: Buffer): HeaderBlock | undefined {
-  const [mode, size] = [readOctal(block, MODE), readOctal(block, SIZE)];
+  const mode = readOctal(block, MODE);
+  const size = readOctal(block, SIZE);
   if (mode === undefined || size === undefined) return undefined;
 
-  const [prefix, name] = [readText(block, PREFIX), readText(block, NAME)];
+  const prefix = readText(block, PREFIX);
+  const name = readText(block, NAME);
   return {
     name: prefix === "" ? name : `${prefix}/${name}`,
     type: String.fromCharCode(block[TYPE_AT] ?? 0),
@@ -205,6 +226,7 @@ export function toBundleEntry({
  * Latin-1 character. Earlier releases refuse a name with U+FFFD, so none unpacks a wrong one.
  */
 function escapeBytes(path: string): string {
+  if (!NOT_ASCII.test(path)) return path;
   return path.replaceAll(
     /[\udc80-\udcff]/gu,
     (byte) => `\uFFFD${encodeFileName(byte).toString("latin1")}`,

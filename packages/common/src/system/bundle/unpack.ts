@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import type { BundleEntry } from "../../bundle/archive-rules.ts";
 import type { WritePriority } from "../../disk-policy.ts";
 import { errorMessage } from "../../error-message.ts";
-import { fail, type Result } from "../../result.ts";
+import { fail, ok, type Result } from "../../result.ts";
 import { toBlocks } from "../fs/blocks.ts";
 import { requireRoom } from "../fs/disk-space.ts";
 import {
@@ -26,16 +26,24 @@ import { BLOCK_BYTES, getContentBytes } from "./tar-header.ts";
 /** What even the smallest file takes on most disks. */
 const DISK_BLOCK_BYTES = 4096;
 
+export interface UnpackedBundle extends BlobInfo {
+  readonly entries: readonly BundleEntry[];
+}
+
 /** `root` must not exist. An error may leave a partial tree there. A `NoRoomError` is thrown. */
 export async function unpackBundleArchive(
   source: AsyncIterable<Uint8Array>,
   root: string,
   priority: WritePriority = "normal",
   disk: BundleDisk = FILE_JOBS,
-): Promise<Result<BlobInfo, string>> {
+): Promise<Result<UnpackedBundle, string>> {
+  const all: BundleEntry[] = [];
   const directories: BundleEntry[] = [{ kind: "directory", path: "" }];
   const links: BundleEntry[] = [];
-  let batch = { entries: [] as BundleEntry[], contents: [] as Buffer[], bytes: 0 };
+  // Shared memory reaches a thread without a copy.
+  const contents = new Uint8Array(new SharedArrayBuffer(BATCH_BYTES + BATCHED_FILE_BYTES_MAX));
+  let batch: BundleEntry[] = [];
+  let batchBytes = 0;
   let room = Promise.resolve();
 
   const reserve = (entries: readonly BundleEntry[]): Promise<void> => {
@@ -44,13 +52,14 @@ export async function unpackBundleArchive(
     return room;
   };
   const flush = async (): Promise<void> => {
-    const { entries, contents } = batch;
-    batch = { entries: [], contents: [], bytes: 0 };
-    await reserve(entries);
-    await disk.writeBatch(root, entries, Buffer.concat(contents));
+    await reserve(batch);
+    await disk.writeBatch(root, batch, contents);
+    batch = [];
+    batchBytes = 0;
   };
   const onEntry: BundleEntryHandler = async (entry, reader) => {
     const bytes = getContentBytes(entry);
+    all.push(entry);
     if (entry.kind === "link") return void links.push(entry);
     if (entry.kind === "directory") directories.push(entry);
     if (bytes > BATCHED_FILE_BYTES_MAX) {
@@ -59,10 +68,10 @@ export async function unpackBundleArchive(
       return writeLargeFile(root, entry, reader.stream(bytes));
     }
 
-    batch.entries.push(entry);
-    batch.contents.push(await reader.read(bytes));
-    batch.bytes += BLOCK_BYTES + bytes;
-    if (batch.bytes >= BATCH_BYTES) await flush();
+    batch.push(entry);
+    contents.set(await reader.read(bytes), batchBytes);
+    batchBytes += bytes;
+    if (batch.length * BLOCK_BYTES + batchBytes >= BATCH_BYTES) await flush();
   };
 
   await fs.mkdir(root, { mode: WRITABLE_DIRECTORY_MODE });
@@ -77,7 +86,7 @@ export async function unpackBundleArchive(
   }
   // The result keeps only the message of a refusal.
   await room;
-  return unpacked;
+  return unpacked.ok ? ok({ ...unpacked.value, entries: all }) : unpacked;
 }
 
 function measureOnDisk(entry: BundleEntry): number {
