@@ -8,7 +8,9 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { request } from "node:http";
@@ -241,6 +243,35 @@ describe("a local cluster", function () {
     expect(pasted.out).to.equal(first.out);
     expect(await curl(port)).to.equal("two A=1");
     await remove("My-Shop");
+  });
+
+  it("runs an edit of a large bundle that keeps its file's size and mtime", async () => {
+    const app = makeDirectory(shell.home, "large");
+    const write = (word: string): void => {
+      writeFileSync(join(app, "main.sh"), `echo ${word} $(cat f299 | wc -c); exec sleep 1000`);
+      utimesSync(join(app, "main.sh"), 1, 1);
+    };
+    write("one");
+    for (let at = 0; at < 300; at += 1) writeFileSync(join(app, `f${at}`), "x".repeat(1000));
+    // A younger file has no stamp, and would be sent in any case.
+    const isStamped = () => statSync(join(app, "f299")).ctimeMs + 3000 < Date.now();
+    await until(10_000, "the files have stamps", isStamped);
+    await done([
+      "run",
+      "--name",
+      "large",
+      "--bundle",
+      app,
+      ...SHORT_MONITOR,
+      "--",
+      "sh",
+      "main.sh",
+    ]);
+
+    write("two");
+    await done(["service", "update", "--bundle", app, "large"]);
+    await shows(/^two 1000$/m, ["logs", "--raw", "large"]);
+    await remove("large");
   });
 
   it("runs a service of a bundle that was pushed by name", async () => {

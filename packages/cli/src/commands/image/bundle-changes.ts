@@ -51,14 +51,7 @@ export async function findBundleChanges(
 ): Promise<BundleChanges> {
   const info = await tryCallRoute(api, "GET /info", {});
   const cluster = info.ok ? textAt(info.value, "Swarm", "Cluster", "ID") : "";
-  return compareWithRecord(["push", cluster, name, root], root, entries);
-}
-
-export function compareWithRecord(
-  key: readonly unknown[],
-  root: string,
-  entries: readonly StampedEntry[],
-): BundleChanges {
+  const key = ["push", cluster, name, root];
   const last = readStampRecord<PushRecord>(key);
   const lengths = entries.map(measureEntry);
   const identities = entries.map(identifyEntry);

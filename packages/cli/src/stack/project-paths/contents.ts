@@ -265,7 +265,7 @@ export function listBundleFiles(
   const root = posix.resolve(key);
   const scan = scanPath(root, { isBundle: true, skipsHash: true });
   const left = findPrivateFiles(root, isSite && !scan.isTruncated ? scan.entries : []);
-  const entries = scan.entries.filter(({ path }) => !isPrivateFile(left, path));
+  const entries = scan.entries.filter(({ path }) => !isSite || !isPrivateFile(left, path));
   const sent = entries.flatMap((entry) => {
     if (entry.kind !== "special") return entry.isKey ? { ...entry, isKey: false } : entry;
     warn(`Skipping ${entry.path}: not a file, directory or link`);

@@ -1,7 +1,7 @@
 /** Reads what a path on this machine holds: for stacks, `--bundle`, `--watch` and builds. */
 import { createHash } from "node:crypto";
 import fs from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import {
   BUNDLE_IGNORE_FILE,
@@ -60,14 +60,15 @@ type KnownFiles = ReadonlyMap<string | undefined, string>;
 export function scanPath(source: string, rules: ScanOptions): PathScan {
   const entries: PathEntry[] = [];
   const { paths, unlisted, environments } = listPaths(source, rules);
-  const key = ["scan", source, rules.skipsHash === true];
+  const root = resolve(source);
+  const key = ["scan", root, rules.skipsHash === true];
   const known: KnownFiles = new Map(rules.isBundle ? readStampRecord<[string, string][]>(key) : []);
   const hasTooManyEntries = paths.length > PATHS_MAX;
   let isTruncated = hasTooManyEntries;
   let bytes = 0;
   for (const path of paths) {
     try {
-      const entry = readPathEntry(source, path, rules, known);
+      const entry = readPathEntry(root, path, rules, known);
       entries.push(entry);
       bytes += entry.bytes;
     } catch (error) {
@@ -122,7 +123,7 @@ export function listPaths(source: string, rules: ScanOptions, more: readonly str
   }
   // One that has a copy of Python, or whose link to it is ignored, can be sent as it is.
   const isEnvironment = (path: string): boolean =>
-    fs.existsSync(join(source, path, "pyvenv.cfg")) &&
+    fs.existsSync(`${source}/${path}/pyvenv.cfg`) &&
     ignored?.ignores(`${path}/bin/python`) === false &&
     !fs.lstatSync(join(source, path, "bin/python"), { throwIfNoEntry: false })?.isFile();
   const visit = (path: string, isDirectory: boolean): void => {
@@ -158,8 +159,7 @@ export function readPathEntry(
   rules: ScanOptions = {},
   known?: KnownFiles,
 ): PathEntry {
-  const absolute = join(source, path);
-  const encoded = encodeFileName(absolute);
+  const encoded = encodeFileName(path === "" ? source : `${source}/${path}`);
   // A bind mount follows a link that is its source.
   const stats = path === "" ? fs.statSync(encoded) : fs.lstatSync(encoded);
   const { uid, gid, size, mtimeMs: modifiedMs } = stats;
@@ -168,15 +168,15 @@ export function readPathEntry(
     return { path, kind, bytes: 0, mode, uid, gid, modifiedMs, isKey: false, detail };
   };
   if (stats.isDirectory()) return empty("directory");
-  if (stats.isSymbolicLink()) return empty("link", readLinkTarget(absolute));
+  if (stats.isSymbolicLink()) return empty("link", readLinkTarget(join(source, path)));
   if (rules.emptied?.includes(path)) return empty("file");
   if (!stats.isFile()) return empty("special");
 
   const stamp = stampFile(path, stats);
-  const cached = rules.keyFiles?.has(absolute) ? undefined : known?.get(stamp);
+  const cached = rules.keyFiles?.has(join(source, path)) ? undefined : known?.get(stamp);
   const { bytes, isKey, hash } =
     cached === undefined
-      ? examineFile(absolute, size, rules)
+      ? examineFile(join(source, path), size, rules)
       : { bytes: size, isKey: false, hash: cached };
   const detail = hash || `${size} ${modifiedMs}`;
   return { path, kind: "file", bytes, mode, uid, gid, modifiedMs, isKey, detail, stamp };
