@@ -1,4 +1,4 @@
-/** What it costs to run a project again after one changed line, and how that grows with its files. */
+/** What it costs to run a project again after one changed line, at two sizes. */
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

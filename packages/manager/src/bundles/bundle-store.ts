@@ -196,7 +196,8 @@ export class BundleStore {
 
   /**
    * Queries every manager for the archive, and resolves with its length as soon as a majority has
-   * it. `keep` makes the managers fetch it first, as a delta if they have `base`. `have` only checks.
+   * it. `keep` makes the managers fetch it first, if possible as a delta from `base`.
+   * `have` only checks.
    */
   awaitMajority(
     digest: string,

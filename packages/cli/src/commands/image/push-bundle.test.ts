@@ -122,16 +122,14 @@ describe("the push of an edited bundle", () => {
   });
 
   it("sends a file again that could have changed within one tick", async () => {
-    Date.now = () => fs.statSync(join(directory, "main.js")).ctimeMs + 2000;
-    write("lib/0", "edited");
-    await push();
-    Date.now = () => now() + 60_000;
-    manager.archives.forEach(
-      (archive, digest) => archive.includes("edited") || manager.archives.delete(digest),
-    );
+    const { ctimeMs } = fs.statSync(join(directory, "lib/0"));
+    Date.now = () => ctimeMs + 2000;
     write("main.js", "two");
     await push();
-    expect(manager.uploads[0]?.bytes).to.be.greaterThan(450_000);
+    Date.now = () => now() + 60_000;
+    write("main.js", "three");
+    await push();
+    expect(manager.uploads[0]?.bytes).to.be.greaterThan(500_000);
   });
 
   it("sends the whole archive if the cluster has lost the base", async () => {

@@ -371,12 +371,17 @@ describe("paths beside a Compose file", () => {
   it("are refused for too many files before any is read", async () => {
     write({ "data/a": "" });
     const { readdirSync } = fs;
-    const [entry] = readdirSync(join(root, "data"), { withFileTypes: true, encoding: "buffer" });
+    const [entry] = readdirSync(join(root, "data"), { withFileTypes: true });
     const scan = createPathScanner({});
-    Object.assign(fs, { readdirSync: () => Array.from({ length: PATH_ENTRIES_MAX }, () => entry) });
+    Object.assign(fs, {
+      readdirSync: () => Array.from({ length: PATH_ENTRIES_MAX + 1 }, () => entry),
+    });
     try {
       const { entries, isTruncated } = scan(join(root, "data"), { emptied: [], isBundle: false });
       expect([entries.length, isTruncated]).to.deep.equal([1, true]);
+      expect(() => listBundleFiles(join(root, "data"), expect.fail)).to.throw(
+        "is too large for a bundle, which holds 100000 files, directories and links",
+      );
     } finally {
       Object.assign(fs, { readdirSync });
     }
@@ -474,7 +479,8 @@ describe("the files of --bundle", () => {
     fs.symlinkSync("a/b", join(root, "link"));
     execFileSync("mkfifo", [join(root, "pipe")]);
     const { entries, warnings } = list();
-    expect(await listBundleDirectory(root)).to.have.deep.nested.property("value.entries", entries);
+    const plain = entries.map(({ stamp: _stamp, ...entry }) => entry);
+    expect(listBundleDirectory(root)).to.have.deep.nested.property("value.entries", plain);
     expect(warnings[0]).to.equal("Skipping pipe: not a file, directory or link");
   });
 

@@ -325,7 +325,7 @@ describe("a delta between archives", () => {
     expect((await computeDelta(encodeFiles(files), next)).length).to.be.lessThan(4000);
   });
 
-  it("is refused if it is cut off, goes on after its end, or passes the end of its base", async () => {
+  it("is refused if it is cut off, goes on after its end, or outruns its base", async () => {
     const [base, next] = [encodeFiles({ a: "1", b: "2" }), encodeFiles({ a: "1", b: "3" })];
     const delta = await computeDelta(base, next);
     const apply = (changes: Buffer, old = base) =>
