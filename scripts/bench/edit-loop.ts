@@ -67,7 +67,7 @@ async function measureLoop(cluster: LocalCluster, root: string, rounds: number):
   await run("large", "--update");
   const unchanged = await takeSamples(rounds, () => run("large", "--update"));
 
-  const peer = { name: "tar -c | tar -x", values: tar };
+  const peer = { name: "tar", values: tar };
   const about = (name: string) =>
     ({ bench: "edit-loop", case: name, unit: "ms of CPU", better: "lower" }) as const;
   const added = large.map((ms, round) => ms - (small[round] ?? 0));

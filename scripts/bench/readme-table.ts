@@ -25,8 +25,10 @@ const SIZE = { better: "Smaller", worse: "Larger" };
 
 const SCALES = {
   tenthsOfSeconds: { ...SPEED, format: (ms) => `${(ms / 1000).toFixed(1)} s` },
+  hundredthsOfSeconds: { ...SPEED, format: (ms) => `${(ms / 1000).toFixed(2)} s` },
   seconds: { ...SPEED, format: (ms) => `${Math.round(ms / 1000)} s` },
   rate: { ...SPEED, format: (rate) => (Math.round(rate / 100) * 100).toLocaleString("en-US") },
+  smallRate: { ...SPEED, format: (rate) => `${Math.round(rate / 10) * 10}` },
   megabytes: { ...SIZE, format: (megabytes) => `${Math.round(megabytes)} MB` },
   cpu: { ...SIZE, format: (percent) => `${percent.toFixed(1)}%`, suffix: " of a core" },
 } satisfies Record<string, Scale>;
@@ -80,6 +82,41 @@ export const README_ROWS: readonly ReadmeRow[] = [
     case: "HTTP/2 POST, remote",
     peers: ["HAProxy"],
     scale: "rate",
+  },
+  {
+    label: "Responses of 1 MB a second, from a task on the same node",
+    bench: "large-responses",
+    case: "HTTP/2 GET of 1 MB, local",
+    peers: ["Traefik"],
+    scale: "smallRate",
+  },
+  {
+    label: "The same from another node, encrypted. Traefik has no such hop",
+    bench: "large-responses",
+    case: "HTTP/2 GET of 1 MB, remote",
+    peers: ["Traefik"],
+    scale: "smallRate",
+  },
+  {
+    label: "GETs a second of one client, to a task on another node",
+    bench: "large-responses",
+    case: "HTTP/2 GET of one client, remote",
+    peers: ["Traefik"],
+    scale: "rate",
+  },
+  {
+    label: "CPU time that 10,000 unchanged files add to an edit",
+    bench: "edit-loop",
+    case: "what the 10,000 unchanged files add",
+    peers: ["tar"],
+    scale: "hundredthsOfSeconds",
+  },
+  {
+    label: "CPU time of a search in 50 MB of logs",
+    bench: "log-search",
+    case: "search 50 MB",
+    peers: ["readline"],
+    scale: "hundredthsOfSeconds",
   },
   {
     label: "Memory of a manager with ten containers",
