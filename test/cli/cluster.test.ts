@@ -256,17 +256,8 @@ describe("a local cluster", function () {
     // A younger file has no stamp, and would be sent in any case.
     const isStamped = () => statSync(join(app, "f299")).ctimeMs + 3000 < Date.now();
     await until(10_000, "the files have stamps", isStamped);
-    await done([
-      "run",
-      "--name",
-      "large",
-      "--bundle",
-      app,
-      ...SHORT_MONITOR,
-      "--",
-      "sh",
-      "main.sh",
-    ]);
+    const flags = ["--name", "large", "--bundle", app, ...SHORT_MONITOR];
+    await done(["run", ...flags, "--", "sh", "main.sh"]);
 
     write("two");
     await done(["service", "update", "--bundle", app, "large"]);
