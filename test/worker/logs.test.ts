@@ -533,7 +533,7 @@ describe("logs of a task", () => {
   });
 });
 
-/** A manager's link to the log server. Its matcher finds the lines with an "a" when it is told. */
+/** A manager's link to the log server. Its matcher finds the lines with an "a" on request. */
 class Manager {
   readonly messages: LogResponse[] = [];
   readonly searches: Parameters<LineMatcher["match"]>[] = [];

@@ -72,7 +72,7 @@ describe("a scanner of processes", () => {
     });
   }
 
-  it("reads the marks again when told to", async () => {
+  it("reads the marks of a forgotten process again", async () => {
     const { table, scanner, listMarked } = createMachine({ 10: {} });
     await scanner.all();
     table.set(10, { isMarked: true });

@@ -31,7 +31,7 @@ export function listMatchingContainers(
   reference: string,
 ): readonly LocalContainer[] {
   const mayMatch = (task: ContainerTask): boolean => {
-    // A standalone container builds its assignment anew for each call.
+    // A standalone container builds a new assignment for each call.
     const name = deps.standalone.task(task.taskId)?.record.name ?? task.assignment()?.serviceName;
     return name !== undefined && mayMatchContainer(task.taskId, name, reference);
   };

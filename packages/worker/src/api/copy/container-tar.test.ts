@@ -64,7 +64,7 @@ describe("copying a container's files", () => {
     );
   });
 
-  it("follows a link anew after an entry has replaced it", async () => {
+  it("resolves a link again after an entry has replaced it", async () => {
     await put(
       { name: "l", type: "symlink", linkname: "/" },
       { name: "l/l", type: "symlink", linkname: "/srv/data" },
