@@ -262,6 +262,7 @@ describe("containers", () => {
     const { bytes } = await requestApi(socket, "GET /skein/v1/logs?names=many");
     cluster.lines = lines;
     for (const name of names) await requestApi(socket, `DELETE /services/${name}`);
+    await until(10_000, "only web's task is left", () => view.tasks.list().length === 1);
     const shown = [...bytes.toString().matchAll(/"name":"(\w+)\.1@\w[^\n]*\nup\n/g)];
     expect(shown.map(([, name]) => name)).to.have.members(names);
     expect(cluster.logDials).to.deep.equal([...new Set(cluster.logDials)]);
