@@ -2,8 +2,8 @@
  * One HTTP request, from its head to the last byte of its response. It goes to the task that the
  * state machine chose. If that task fails before the client has a byte of the response, a retryable
  * request goes to another task. A safe request also does if the task's node is silent. Any request
- * starts again if the task's node reports that it has written none of it. A body may be buffered
- * before the task is chosen (body-buffer.ts).
+ * starts again if the task's node reports that it has written none of it. The request's body
+ * is in request-body.ts.
  *
  * The access log gets its line when the kernel has taken the whole response, or the client has
  * left. The byte count is what the kernel took, including what is still in the socket's buffer.
@@ -19,10 +19,8 @@ import { parseResponseHeadText } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
   describeForwarding,
-  expectsContinue,
   findCookie,
   formatClientResponse,
-  formatUpstreamRequest,
   isIdempotent,
   isKeepAlive,
   isSafe,
@@ -30,7 +28,7 @@ import {
   type OwnResponse,
   wantsUpgrade,
 } from "../../http/http-rewrite.ts";
-import { setBodyLength, setResponseHeaders } from "../../http/label-rewrite.ts";
+import { setResponseHeaders } from "../../http/label-rewrite.ts";
 import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
@@ -60,11 +58,10 @@ import {
   POOL_RESPONSE_MS_MAX,
   type RejectEffect,
 } from "../upstream.ts";
-import { BODY_TOO_LARGE, BodyBuffer, hasRoomForBody } from "./body-buffer.ts";
 import { OVERLOADED } from "./load-shedder.ts";
+import { RequestBody } from "./request-body.ts";
 import { RequestWatch } from "./request-watch.ts";
 
-const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 const STALLED_REMEDY = "To wait longer, set the service label skein.http.buffer-body=off.";
 /** A finished reader, shared by all responses that arrive in one read. */
 const NO_BODY = new HttpBodyReader({ kind: "none" });
@@ -89,14 +86,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   readonly #owner: ExchangeOwner;
   readonly #id: number;
   readonly #attempts: ConnectAttempts;
-  readonly #request: HttpBodyReader;
-  /** The request body so far, kept for a retry. Undefined once a retry is impossible. */
-  #replay: Buffer[] | undefined = [];
-  #replayBytes = 0;
-  /** Holds the body in place of `#replay`, if the request has waited for it. */
-  #buffer: BodyBuffer | undefined;
-  /** The client waits for the task or the disk. */
-  #isPaused = false;
+  readonly #body: RequestBody;
   #ticket: AdmissionTicket | undefined;
   #connect: ConnectEffect | undefined;
   #upstream: Conn | undefined;
@@ -117,7 +107,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.origin = owner.context.policy.findOrigin(owner, owner.conn.isSecure === true, head);
     this.#owner = owner;
     this.borrowsData = owner.conn.copiesWrites === true;
-    this.#request = new HttpBodyReader(head.framing);
+    this.#body = new RequestBody(owner, this);
     this.watch = new RequestWatch(owner.context, head, this.origin.client.address);
     if (!this.wantsBody()) this.watch.arrived();
     this.#attempts = new ConnectAttempts(owner.context, owner.context.submit);
@@ -154,7 +144,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #requestBackend(): void {
     const { context, server, conn, pacer } = this.#owner;
     const { host, target, fields, framing } = this.head;
-    if (framing.kind !== "none" && this.#buffer === undefined && this.#maybeBuffer()) return;
+    if (this.#body.maybeBuffer()) return;
 
     const input = {
       kind: "asked",
@@ -179,42 +169,6 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#ticket.apply();
   }
 
-  /** False if the request goes to a task now. It has passed the gate, which protects the disk. */
-  #maybeBuffer(): boolean {
-    const { context, server } = this.#owner;
-    const service = context.admission.deps.findRoute(server.port, this.head)?.serviceName ?? "";
-    const limit = context.options(this.service).bufferBodyBytes;
-    const length = bodyBytes(this.head.framing);
-    const isExpecting = expectsContinue(this.head);
-    const isSmall = (length ?? Infinity) <= HTTP_REPLAY_BYTES_MAX && !isExpecting;
-    const isFull = !hasRoomForBody(context, service);
-    const bytesMax = length ?? limit;
-    if (!bytesMax || limit === 0 || (limit === undefined && !isSmall)) return false;
-    if (bytesMax > (limit ?? Infinity)) this.#fail(413, BODY_TOO_LARGE);
-    else if (isSmall && (isFull || !this.wantsBody())) return false;
-    else if (isFull) this.#fail(503, "too many uploads are in progress", "Try again later.");
-    else this.#startBuffer(bytesMax, isExpecting);
-    this.#buffer?.meter.open(context.buffers, service);
-    return true;
-  }
-
-  #startBuffer(bytesMax: number, isExpecting: boolean): void {
-    const { context, conn } = this.#owner;
-    this.#buffer = new BodyBuffer(context.bodies, this.head.framing, bytesMax, {
-      pause: () => this.#pauseClient(),
-      progress: () => this.#resumeClient(),
-      // An upload can last hours, so its route and its password are checked again.
-      complete: () => this.begin(),
-      fail: (status, cause, remedy) => this.#fail(status, cause, remedy),
-    });
-    if (isExpecting) {
-      this.headBytes += CONTINUE.length;
-      conn.writeText(CONTINUE);
-    }
-    this.#resumeClient();
-    this.#buffer.add(Buffer.concat(this.#replay?.splice(0) ?? []));
-  }
-
   isOver(): boolean {
     return this.#over;
   }
@@ -234,17 +188,17 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   }
 
   wantsBody(): boolean {
-    return !this.#request.isComplete();
+    return !this.#body.isComplete();
   }
 
   /** True while nothing but the client's body can move the request on. */
   awaitsBody(): boolean {
-    return this.wantsBody() && !this.#isPaused && !this.hasResponseBegun();
+    return this.wantsBody() && !this.#body.isPaused() && !this.hasResponseBegun();
   }
 
   /** True from the start of buffering to the start of the response. */
   isBuffered(): boolean {
-    return this.#buffer !== undefined && !this.hasResponseBegun();
+    return this.#body.isBuffered() && !this.hasResponseBegun();
   }
 
   connect(connect: ConnectEffect): void {
@@ -274,67 +228,25 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     upstream.conn.listen(this);
     const { peer, context, server } = this.#owner;
     const options = context.options(this.service);
-    if (!mayReachTask(options, this.admitted)) return this.#fail(503, NOT_ADMITTED);
+    if (!mayReachTask(options, this.admitted)) return this.fail(503, NOT_ADMITTED);
 
     this.watch.accepted(upstream.conn, upstream.connect);
     if (upstream.conn === this.#reused) this.#reused.reuse();
     if (options.proxyProtocol) upstream.conn.write(encodeProxyHeader(this.origin.client, server));
     const forwarding = describeForwarding(this.origin, peer, options.trustForwarded);
-    const sent = this.admitted?.head ?? this.head;
-    const request = this.#buffer ? setBodyLength(sent, this.#buffer.bytes) : sent;
-    const head = formatUpstreamRequest(request, forwarding);
-    const body = this.#replay ?? [];
-    if (body.length === 0) upstream.conn.writeText(head);
-    else upstream.conn.write(Buffer.concat([Buffer.from(head, "latin1"), ...body]));
-    this.#buffer?.send(upstream.conn);
-    upstream.conn.resume();
-    if (this.wantsBody()) this.#resumeClient();
+    this.#body.send(upstream.conn, this.admitted?.head ?? this.head, forwarding);
   }
 
   reject({ code, reason }: RejectEffect): void {
-    if (code === "unknown") return this.#fail(404, "no service matches this host and path");
+    if (code === "unknown") return this.fail(404, "no service matches this host and path");
     if (code === "down") this.watch.unanswered();
     const lost = this.task !== "";
-    this.#fail(
-      lost ? 502 : 503,
-      lost ? "the task closed the connection before responding" : reason,
-    );
+    this.fail(lost ? 502 : 503, lost ? "the task closed the connection before responding" : reason);
   }
 
   /** Feeds bytes from the client. Returns how many of them belong to this request. */
   body(bytes: Buffer): number {
-    const fed = this.#request.feed(bytes);
-    if ("bad" in fed) {
-      this.#fail(400, fed.bad);
-      return bytes.length;
-    }
-    if (fed.consumed === 0) return 0;
-    const part = fed.consumed === bytes.length ? bytes : bytes.subarray(0, fed.consumed);
-    if (this.#buffer === undefined) this.#stream(part);
-    else this.#buffer.add(part);
-    if (!this.wantsBody()) this.watch.arrived();
-    return fed.consumed;
-  }
-
-  #stream(part: Buffer): void {
-    this.#replayBytes += part.length;
-    this.#replay?.push(part);
-    // A body over the limit cannot be retried, but it is kept until it has been sent once.
-    if (this.#replayBytes > HTTP_REPLAY_BYTES_MAX && this.#upstream) this.#replay = undefined;
-    const hasRoom = this.#upstream?.write(part) ?? this.#replayBytes < HTTP_REPLAY_BYTES_MAX;
-    if (!hasRoom) this.#pauseClient();
-  }
-
-  #pauseClient(): void {
-    this.#isPaused = true;
-    this.#owner.conn.pause();
-  }
-
-  /** A pause of the connection's own, behind pipelined requests, must stay. */
-  #resumeClient(): void {
-    this.#owner.restartTimeout();
-    if (this.#isPaused) this.#owner.conn.resume();
-    this.#isPaused = false;
+    return this.#body.feed(bytes, this.#upstream);
   }
 
   /** The client took what was queued for it. */
@@ -343,13 +255,12 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   }
 
   drained(): void {
-    this.#buffer?.resume?.();
-    this.#resumeClient();
+    this.#body.drained();
   }
 
   /** The client took too long to send more of its body, or the task to begin its response. */
   timedOut(): void {
-    if (this.wantsBody()) this.#fail(408, "the request's body has stalled", STALLED_REMEDY);
+    if (this.wantsBody()) this.fail(408, "the request's body has stalled", STALLED_REMEDY);
     else this.#failByTask(504, "the task did not respond in time");
   }
 
@@ -357,7 +268,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   hedgeIfSilent(): void {
     if (this.#upstream?.isSilent?.() !== true) return;
     this.watch.checkLink();
-    if (this.#replay === undefined || !isSafe(this.head.method)) return;
+    if (!this.#body.canReplay() || !isSafe(this.head.method)) return;
     this.#isHedged = true;
     this.#owner.context.submit({ kind: "hedge", id: this.#id, isFree: this.#isStranded() });
   }
@@ -400,7 +311,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
         return this.#failByTask(502, `invalid response from the task: ${parsed.reason}`);
       const headBytes = parsed.kind === "more" ? heads.unread.length : parsed.length;
       if (!this.#owner.heads.reserve("response", headBytes)) {
-        return this.#fail(502, "too many responses with large headers are in progress");
+        return this.fail(502, "too many responses with large headers are in progress");
       }
       if (parsed.kind === "more" || this.#maybeAskOtherVersion(parsed.head)) return;
       this.#handleHead(parsed.head, heads.unread);
@@ -452,7 +363,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#acceptStatus(head.status);
     this.#respondedAt = this.#owner.context.now();
     this.hasLength = head.framing.kind === "length";
-    this.#replay = undefined;
+    this.#body.dropReplay();
     const isLast = !isKeepAlive(this.head) || this.#owner.context.isRetired(this.#owner.server);
     // The rest of a refused body is not forwarded, so no request can follow it.
     const isRefused = head.status >= 300 && this.wantsBody();
@@ -492,8 +403,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const upstream = this.#upstream;
     const connect = this.#connect;
     this.#upstream = undefined;
-    const isRequestComplete = this.#request.isComplete();
-    const isSent = this.#buffer?.isSent ?? isRequestComplete;
+    const isRequestComplete = this.#body.isComplete();
+    const isSent = this.#body.isSent();
     const sendingMs = this.#owner.context.now() - this.#respondedAt;
     const isFresh = sendingMs < POOL_RESPONSE_MS_MAX;
     const reuse = clean && isSent && isFresh && this.#reusable && this.#mayPool();
@@ -509,7 +420,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (this.#responseBody !== undefined) return this.#abortResponse();
     const reused = this.#reused;
     if (reused === this.#upstream && reused?.isUnsent() === true) return this.#startAgain();
-    if (this.#replay === undefined || !isIdempotent(this.head.method)) {
+    if (!this.#body.canReplay() || !isIdempotent(this.head.method)) {
       return this.#failByTask(502, "the task closed the connection before responding");
     }
     const isFree = this.#isStranded();
@@ -546,7 +457,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #failByTask(status: number, message: string): void {
     this.watch.taskFailed();
     this.watch.unanswered();
-    this.#fail(status, message);
+    this.fail(status, message);
   }
 
   #abortResponse(): void {
@@ -554,7 +465,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#owner.conn.reset();
   }
 
-  #fail(status: number, message: string, remedy?: string): void {
+  fail(status: number, message: string, remedy?: string): void {
     if (this.#over) return;
     if (this.#responseBody !== undefined) return this.#abortResponse();
     this.#respond(buildErrorResponse(status, message, remedy));
@@ -590,7 +501,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#dropUpstream();
     this.watch.close();
     this.#attempts.abortAll();
-    this.#buffer?.close();
+    this.#body.close();
     this.#ticket?.close(sendingMs);
     const { context } = this.#owner;
     context.forget(this.#id);
