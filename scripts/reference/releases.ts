@@ -66,6 +66,7 @@ export const RELEASES: readonly Release[] = [
         "[refuses requests](../reference/deployments.md#a-version-that-refuses-requests), " +
         "which only upgraded nodes count",
       "A network can take the subnet of a removed one",
+      "A schedule can name a time zone",
     ],
   },
 ];

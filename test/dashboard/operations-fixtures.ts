@@ -194,7 +194,7 @@ function listServiceScreens(state: DashboardState): Fixtures {
   const failure = { id: "t", at: NOW - 4000, state: "failed", error: EXIT };
   const story = { steps: [...(ANSWERS.story?.steps ?? []), ...(broken ? [failure] : [])] };
   const service = { log, answers: { explain, endedTasks, story } };
-  const job = { command: ["pg_dump", "shop"], schedule: "0 3 * * *", urls: [], ports: [] };
+  const job = { command: ["pg_dump", "shop"], schedule: "0 3 * * * (UTC)", urls: [], ports: [] };
   return {
     services: show(state, "/services"),
     stack: show(state, "/stack/shop"),

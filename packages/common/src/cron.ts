@@ -1,6 +1,6 @@
 /**
  * Cron's five fields (minute hour day-of-month month day-of-week, POSIX crontab(5)). Times are in
- * UTC, which is the same on every manager and never skips or repeats an hour. Lists, ranges, steps,
+ * UTC, which is the same on every manager; schedule.ts adds time zones. Lists, ranges, steps,
  * names of months and days, and shortcuts such as `@hourly` are supported. As in cron, if both day
  * fields are restricted, a day matches when either field does.
  */

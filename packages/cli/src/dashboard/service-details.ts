@@ -3,6 +3,7 @@
 import type { ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { SpecChange } from "@skein/common/api/skein-responses";
 import { hideChangedValues } from "@skein/common/api/spec-changes";
+import { describeSchedule } from "@skein/common/cron-zone";
 import { formatHostPrefix } from "@skein/common/model/port-address";
 import type { DashboardAccess } from "@skein/dashboard/calls";
 import type {
@@ -44,10 +45,11 @@ export async function fetchServiceConfig(
   const { Ports: ports = [] } = endpoint;
   const Ports = ports.filter(({ Protocol = "tcp" }) => Protocol === "tcp");
   const urls = host && formatServiceUrls({ ...service, Endpoint: { ...endpoint, Ports } }, host);
+  const schedule = spec.Labels?.["skein.schedule"];
   return {
     image: container.Image ?? "",
     command: access === "full" ? [...(container.Command ?? []), ...(container.Args ?? [])] : [],
-    schedule: spec.Labels?.["skein.schedule"],
+    schedule: schedule && describeSchedule(schedule),
     urls: urls?.split(", ").filter((url) => /^https?:\/\//.test(url)) ?? [],
     ports: ports.map(
       ({ HostIP, PublishedPort, TargetPort, Protocol = "tcp", PublishMode }) =>

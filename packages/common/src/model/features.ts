@@ -157,6 +157,8 @@ export const FEATURES = {
   unusedPorts: 18,
   /** `failed` in a service's history. */
   failedVersions: 18,
+  /** `CRON_TZ` in a schedule, a job's `formerZone`, and `previous` in a run. */
+  timeZones: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -148,9 +148,9 @@ export const portSpecSchema = v.object({
 });
 export type PortSpec = Decoded<typeof portSpecSchema>;
 
-/** When a job runs automatically, in UTC, and how a missed time is handled. */
+/** When a job runs automatically, and how a missed time is handled. */
 export const jobScheduleSchema = v.object({
-  /** Five fields, or a name such as `@hourly`. */
+  /** Five fields, or a name such as `@hourly`. Since command version 18, `CRON_TZ` may precede. */
   cron: shortText,
   /** `latest` runs the newest missed time once, late. `skip` runs none. */
   missed: v.picklist(["latest", "skip"]),
@@ -263,6 +263,8 @@ export const jobStatusSchema = v.object({
   gaps: v.exactOptional(v.array(v.object({ from: count, to: count }))),
   /** How far the schedule has come since the clock went back, until it passes `scheduledFor`. */
   resumedAt: v.exactOptional(count),
+  /** The zone in which the last time was handled, if the schedule has got another since. */
+  formerZone: v.exactOptional(shortText),
   /** Wall time of the last success before the current run. Since command version 6. */
   succeededAt: v.exactOptional(count),
   /** Why the last scheduled run was skipped. */

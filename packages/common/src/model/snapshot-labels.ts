@@ -1,7 +1,7 @@
 /** Parses the labels that say when a volume gets a snapshot, and how long snapshots are kept. */
 
-import { type CronSchedule, parseCron } from "../cron.ts";
 import { fail, ok, type Result } from "../result.ts";
+import { parseSchedule, type Schedule } from "../schedule.ts";
 
 export const SNAPSHOT_KEEP_DEFAULT = "24h,7d,4w";
 
@@ -35,8 +35,8 @@ export function readSnapshotKeep(labels: Readonly<Record<string, string>>): stri
 const SNAPSHOT_INTERVAL_MINUTES_MIN = 5;
 const DAY_MINUTES = 1440;
 
-export function parseSnapshotSchedule(text: string): Result<CronSchedule, string> {
-  const parsed = parseCron(text);
+export function parseSnapshotSchedule(text: string): Result<Schedule, string> {
+  const parsed = parseSchedule(text);
   if (!parsed.ok) return fail(`it must be a cron schedule such as "*/5 * * * *": ${parsed.error}`);
   const gap = findShortestGapMinutes(parsed.value);
   if (gap >= SNAPSHOT_INTERVAL_MINUTES_MIN) return parsed;
@@ -45,7 +45,7 @@ export function parseSnapshotSchedule(text: string): Result<CronSchedule, string
 }
 
 /** Assumes that the schedule matches two days in a row. */
-function findShortestGapMinutes({ hours, minutes }: CronSchedule): number {
+function findShortestGapMinutes({ fields: { hours, minutes } }: Schedule): number {
   const times = [...hours].flatMap((hour) => [...minutes].map((minute) => hour * 60 + minute));
   times.sort((a, b) => a - b);
   const tomorrow = (times[0] ?? 0) + DAY_MINUTES;

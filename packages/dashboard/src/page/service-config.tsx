@@ -19,7 +19,7 @@ export function ServiceConfigList({ service, config }: Props) {
   const fields = {
     Image: [shortenDigests(image)],
     Command: command.length === 0 ? [] : [command.map(shellQuote).join(" ")],
-    Schedule: schedule === undefined ? [] : [`${schedule} (UTC)`],
+    Schedule: schedule === undefined ? [] : [schedule],
     Ports: config.ports,
     URLs: urls,
     Mounts: config.mounts,

@@ -1,10 +1,10 @@
 /** What is off site and what is not, as `skein backup --status` shows it. */
 
-import { nextCronTime } from "@skein/common/cron";
 import { readLabel } from "@skein/common/model/labels/read";
 import type { Node } from "@skein/common/model/node";
 import type { OffsiteItem, OffsiteResponse } from "@skein/common/model/offsite";
 import type { VolumeJobProgress } from "@skein/common/model/volume-job";
+import { nextScheduleTime } from "@skein/common/schedule";
 import {
   findLastUpload,
   isUploadDue,
@@ -57,7 +57,7 @@ export function describeOffsite(
   const state = isUploadDue(view, plan, input.wall) ? "pending" : "ok";
   const warning = saved?.warning && { reason: saved.warning };
   return {
-    schedule: { cron: plan.cron, nextAt: nextCronTime(plan.schedule, input.wall) ?? 0 },
+    schedule: { cron: plan.cron, nextAt: nextScheduleTime(plan.schedule, input.wall) ?? 0 },
     cluster: { ...(own?.state === "failed" ? own : { state, ...warning }), ...latest },
     managers: managers
       .filter((node) => node !== leader)

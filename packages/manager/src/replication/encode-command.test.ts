@@ -57,6 +57,15 @@ describe("a command as an entry", () => {
     );
   });
 
+  it("is refused while a manager lacks time zones, if its schedule names one", () => {
+    const schedule = (text: string): Command =>
+      createService("job", serviceSpec("job", { labels: { "skein.schedule": text } }));
+    const zoned = schedule("CRON_TZ=Europe/Berlin @daily");
+    expect(encodeError(zoned, FEATURES.timeZones)).to.equal("");
+    expect(encodeError(zoned, FEATURES.timeZones - 1)).to.include("set the label skein.schedule");
+    expect(encodeError(schedule("@daily"), FEATURES.timeZones - 1)).to.equal("");
+  });
+
   it("is refused while a manager lacks one of its labels, or the label's value", () => {
     const withPolicy = (policy: string): Command =>
       createService("web", serviceSpec("web", { labels: { "skein.lb.policy": policy } }));

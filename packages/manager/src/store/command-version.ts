@@ -154,6 +154,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["refusals", usesRefusals],
   ["partialRollbacks", (command) => command.kind === "end-release" && "restored" in command],
   ["lostWrites", usesLostWrites],
+  ["timeZones", (command) => command.kind === "run-job" && "previous" in command],
   ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
   [
     "ignoredMajority",

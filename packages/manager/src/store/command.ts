@@ -229,6 +229,8 @@ const simpleCommandSchema = variant("kind", [
     scheduledFor: count,
     /** If present, the time is marked as handled and nothing runs. The text is the reason. */
     skipped: v.exactOptional(shortText),
+    /** For a schedule with a zone, its time before this one. `apply` has no zone data. */
+    previous: v.exactOptional(count),
     /** The clock went back. Nothing runs, and the schedule resumes after that time. */
     isSetBack: v.exactOptional(v.literal(true)),
   }),

@@ -144,3 +144,67 @@ describe("a job under any clock", () => {
     );
   });
 });
+
+describe("a job in a time zone", () => {
+  /** Nine hours ahead of UTC, and five behind. Neither changes its clocks. */
+  const TOKYO = "CRON_TZ=Asia/Tokyo";
+  const LIMA = "CRON_TZ=America/Lima";
+
+  it("runs at its local time, and keeps no gaps between its runs", () => {
+    const job = new Job(`${LIMA} ${NIGHTLY}`);
+    expect(job.next()).to.equal(8 * HOUR);
+    const times = nights(0, 3).map((time) => time + 5 * HOUR);
+    expect(job.visit(3 * HOUR, ...times)).to.deep.equal(times);
+    expect(job.sim.service("job").job?.gaps).to.have.length(1);
+  });
+
+  it("recovers after weeks under a clock that was ahead", () => {
+    const job = new Job(`CRON_TZ=UTC ${NIGHTLY}`);
+    job.visit(...nights(0, 3), ...nights(500, 40));
+    expect(job.visit(130 * DAY, ...nights(130, 2))).to.deep.equal(nights(130, 2));
+  });
+
+  it("does not repeat today's run in a zone further west (O2)", () => {
+    const job = new Job(NIGHTLY);
+    job.visit(3 * HOUR, 4 * HOUR);
+    job.sim.change("job", toShape(`CRON_TZ=America/Halifax ${NIGHTLY}`));
+    job.sim.change("job", toShape(`${LIMA} ${NIGHTLY}`));
+    expect(job.next()).to.equal(DAY + 8 * HOUR);
+    expect(job.visit(8 * HOUR, 9 * HOUR, DAY + 8 * HOUR)).to.deep.equal([DAY + 8 * HOUR]);
+  });
+
+  it("makes up for the run that a zone further east has passed (O2)", () => {
+    const job = new Job(NIGHTLY);
+    job.visit(3 * HOUR, DAY);
+    job.sim.change("job", toShape(`${TOKYO} ${NIGHTLY}`));
+    expect(job.visit(DAY, DAY + 3 * HOUR)).to.deep.equal([18 * HOUR]);
+    expect(job.next()).to.equal(DAY + 18 * HOUR);
+
+    const twice = new Job("0 3,6 * * *");
+    twice.visit(3 * HOUR);
+    twice.sim.change("job", toShape(`${TOKYO} 0 3,6 * * *`));
+    expect(twice.visit(4 * HOUR, 5 * HOUR, 6 * HOUR)).to.have.length(1);
+  });
+
+  it("does not make up for a time before it was created", () => {
+    const job = new Job(NIGHTLY);
+    job.sim.change("job", toShape(`${TOKYO} ${NIGHTLY}`));
+    expect(job.visit(HOUR, 3 * HOUR, 18 * HOUR)).to.deep.equal([18 * HOUR]);
+  });
+
+  it("goes on in real time if its hour is `*`, also with a time that was due", () => {
+    const job = new Job("@hourly");
+    job.visit(HOUR);
+    job.sim.wallAhead += HOUR;
+    job.sim.change("job", toShape(`${LIMA} @hourly`));
+    expect(job.visit(2 * HOUR, 3 * HOUR)).to.deep.equal([2 * HOUR, 3 * HOUR]);
+  });
+
+  it("says that the leader lacks its zone, and still owes the run", () => {
+    const job = new Job(`CRON_TZ=Mars/Olympus ${NIGHTLY}`);
+    expect(job.visit(...nights(0, 2))).to.deep.equal([]);
+    expect(job.sim.service("job").job?.skipped).to.include("knows no time zone Mars/Olympus");
+    job.sim.change("job", toShape(NIGHTLY));
+    expect(job.visit(DAY + 4 * HOUR)).to.deep.equal(nights(1, 1));
+  });
+});

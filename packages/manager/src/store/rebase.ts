@@ -12,7 +12,6 @@
  *   J4. An address of the old pool moves to the same offset in the new pool.
  */
 
-import { lastCronTime, parseCron } from "@skein/common/cron";
 import { compareIds, type NodeId } from "@skein/common/ids";
 import { formatAddress, formatSubnet, parseAddress, parseSubnet } from "@skein/common/ipv4";
 import { type Cluster } from "@skein/common/model/cluster";
@@ -22,14 +21,14 @@ import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
-import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Slot, slotKey, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { DecodeError } from "@skein/common/schema";
 import type { RestorePlan } from "@skein/common/wire/backup";
-import { isJobTimeOpen, passJobTime } from "./job-times.ts";
+import { findDueJobTime, readJobSchedule } from "./job-schedule.ts";
+import { passJobTime } from "./job-times.ts";
 import { rebaseCopies, withCopyLabels } from "./rebase-copies.ts";
 import { EARLIER_CLUSTERS_MAX, rebaseSets, type SetRebaseContext } from "./rebase-sets.ts";
 import type { SnapshotPart, SnapshotRows } from "./snapshot.ts";
@@ -251,15 +250,17 @@ function rebaseService({ moved, plan }: RebaseContext, service: Service): Servic
 
 /** The old cluster may have made a run that was due since the backup. */
 function skipMissedRun(service: Service, wall: number): Service {
-  const { job, spec } = service;
-  const times = parseCron(getJobSchedule(spec.mode)?.cron ?? "");
-  const scheduledFor = times.ok ? (lastCronTime(times.value, wall) ?? 0) : 0;
-  if (job === undefined || !isJobTimeOpen(service, scheduledFor)) return service;
+  const { job } = service;
+  const schedule = readJobSchedule(service);
+  const scheduledFor = schedule && findDueJobTime(service, schedule, wall);
+  if (job === undefined || scheduledFor === undefined) return service;
 
   const skipped = "it was due before the cluster was restored";
   // Only a job with these fields is known to be in a cluster that has them.
-  const hasGaps = job.gaps !== undefined || job.resumedAt !== undefined;
-  const passed = hasGaps ? passJobTime(service, job, scheduledFor, true) : { ...job, scheduledFor };
+  const hasGaps = (job.gaps ?? job.resumedAt ?? job.formerZone) !== undefined;
+  const passed = hasGaps
+    ? passJobTime(service, job, { time: scheduledFor, hasRun: true })
+    : { ...job, scheduledFor };
   return { ...service, job: { ...passed, skipped } };
 }
 

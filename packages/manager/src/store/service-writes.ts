@@ -15,7 +15,7 @@ import { addressesExhausted, noPreviousSpec, objectNotFound } from "./errors.ts"
 import { checkImageExists } from "./image-uses.ts";
 import { withIngressAddress } from "./ingress-address.ts";
 import { recordJobSuccess } from "./job-success.ts";
-import { passJobTime } from "./job-times.ts";
+import { findFormerZone, passJobTime } from "./job-times.ts";
 import { SERVICE_HISTORY_MAX } from "./limits.ts";
 import { assignPorts, awaitsPorts } from "./ports.ts";
 import { isTaskUpToDate, withoutPlacement } from "./task-version.ts";
@@ -192,17 +192,33 @@ function nextRun(
     spec.task.forceUpdate !== before.task.forceUpdate ||
     spec.task.forceUpdateHigh !== before.task.forceUpdateHigh;
   const isNew = schedule !== undefined && !isDeepEqual(schedule, getJobSchedule(before.mode));
-  const counted = isNew ? restartSchedule(draft, { ...service, spec }, job) : job;
+  const counted = isNew ? changeSchedule(draft, service, spec, job) : job;
   if (run === false) return { job: { ...counted, restored: true } };
   if (run !== true && (schedule === undefined ? !isDirty : !isForced)) return { job: counted };
   const { restored: _restored, ...rest } = { ...counted, ...recordJobSuccess(draft, service) };
   return { job: { ...rest, iteration: job.iteration + 1, startedAt: ctx.wall } };
 }
 
-function restartSchedule({ ctx }: StoreDraft, service: Service, job: JobStatus): JobStatus {
+/** In another zone the same schedule goes on, so that no run is repeated or lost. */
+function changeSchedule(
+  { ctx }: StoreDraft,
+  service: Service,
+  spec: ServiceSpec,
+  job: JobStatus,
+): JobStatus {
+  const [before = "", after = ""] = [service.spec, spec].map(
+    ({ mode }) => getJobSchedule(mode)?.cron,
+  );
+  const formerZone =
+    ctx.commandVersion < FEATURES.timeZones ? undefined : findFormerZone(before, after);
+  if (formerZone !== undefined) return { ...job, formerZone: job.formerZone ?? formerZone };
   if (ctx.commandVersion < FEATURES.wrongClocks) return { ...job, scheduledFor: ctx.wall };
   const scheduledFor = Math.min(job.scheduledFor ?? service.createdAt, ctx.wall);
-  return passJobTime(service, { ...job, scheduledFor }, ctx.wall, true);
+  return passJobTime(
+    { ...service, spec },
+    { ...job, scheduledFor },
+    { time: ctx.wall, hasRun: true },
+  );
 }
 
 /**

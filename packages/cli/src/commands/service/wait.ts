@@ -5,6 +5,7 @@ import type { ApiService } from "@skein/common/api/objects";
 import type { Rollout, SpecDigests, SpecRollout } from "@skein/common/api/rollout";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import type { ClusterProblem } from "@skein/common/api/status-response";
+import { describeSchedule } from "@skein/common/cron-zone";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { findFallbackHost } from "../../local/published-host.ts";
@@ -266,7 +267,7 @@ function formatEndState(
     return completed > 0 ? `running or complete: ${count}` : `running: ${count} running`;
   }
   if (schedule !== undefined && job?.total === 0) return "paused: scaled to 0";
-  if (schedule !== undefined) return `scheduled: ${schedule} (UTC)`;
+  if (schedule !== undefined) return `scheduled: ${describeSchedule(schedule)}`;
   return job?.state === "restored" ? "restored: not run again" : `complete: ${count} complete`;
 }
 

@@ -1,11 +1,11 @@
 /** `skein backup --schedule` and `--status`: backups that every manager writes to its own disk. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseCron } from "@skein/common/cron";
 import {
   BACKUP_PASSPHRASE_SECRET,
   BACKUP_SCHEDULE_OFF,
   type BackupScheduleResponse,
 } from "@skein/common/model/backup-schedule";
+import { parseSchedule } from "@skein/common/schedule";
 import type { ApiClient } from "../../api/client.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
@@ -47,7 +47,7 @@ export async function scheduleBackups(flags: BackupScheduleFlags): Promise<void>
     throw new CommandError(`Cannot ${what}: there is no schedule\nAdd --schedule '0 3 * * *'.`);
   }
   // The cluster would take an empty schedule for a removal.
-  if (!isOff) orFail(parseCron(cron), what);
+  if (!isOff) orFail(parseSchedule(cron), what);
   const savePassphrase = isOff ? undefined : await preparePassphrase(api, flags, what);
   // The labels go first: a command with an invalid setting must not change the passphrase.
   await updateClusterLabels(api, what, {

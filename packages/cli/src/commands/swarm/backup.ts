@@ -69,7 +69,7 @@ export function addBackupCommands(program: SkeinCommand): void {
     .option("--verify", "Restore the newest off-site backup to scratch space, and check it")
     .option(
       "--schedule <cron>",
-      "Let every manager write backups on this schedule (UTC), or off. With --to, its schedule (default: hourly)",
+      "Let every manager write backups on this schedule (UTC, unless CRON_TZ=ZONE precedes it), or off. With --to, its schedule (default: hourly)",
     )
     .option(
       "--keep <n>",

@@ -1,7 +1,8 @@
 /** Finds the `skein.*` labels that are unknown, misplaced or invalid. */
 import { countEdits } from "../../edit-distance.ts";
+import { findZoneError } from "../../schedule.ts";
 import { listRemovedSwitches, REMOVED_RENEWAL_LABEL } from "../removed-switches.ts";
-import { findLabelRow, findLabelRowAt, findValueError, LABEL_ROWS } from "./read.ts";
+import { findLabelRow, findLabelRowAt, findLabelZone, findValueError, LABEL_ROWS } from "./read.ts";
 import type { LabelPlace, Labels } from "./row.ts";
 
 /** Warnings about one set of labels. Each compares a name with the whole table. */
@@ -38,7 +39,9 @@ export function findLabelError(labels: Labels, place: LabelPlace): string | unde
     const row = findLabelRowAt(name, place);
     const isRefused = row ? !row.isLenient : REFUSED_NAMES[place]?.test(name);
     if (!isRefused) continue;
-    const error = row ? findValueError(labels, name) : formatLabelFault(explainName(name, place));
+    const error = row
+      ? findUseError(name, labels[name])
+      : formatLabelFault(explainName(name, place));
     if (error !== undefined) return error;
   }
   return undefined;
@@ -54,13 +57,21 @@ export function listLabelFaults(
     // An empty setting of the cluster is unset.
     if (!/^\s*skein\./i.test(name) || (place === "cluster" && text === "")) continue;
     const row = findLabelRowAt(name, place);
-    const problem = row?.parse && findValueError({ [name]: text }, name);
+    const problem = row?.parse && findUseError(name, text);
     if (place === "cluster" && name === REMOVED_RENEWAL_LABEL) faults.push(...explainRemoved(text));
     else if (row === undefined) faults.push(explainName(name, place));
     else if (problem !== undefined) faults.push({ problem, remedy: "Correct it or remove it." });
     if (faults.length === LABEL_WARNINGS_MAX) break;
   }
   return faults;
+}
+
+/** A valid schedule may name a zone that this Node.js lacks. */
+function findUseError(name: string, text = ""): string | undefined {
+  const invalid = findValueError({ [name]: text }, name);
+  if (invalid !== undefined) return invalid;
+  const unknown = findZoneError(findLabelZone(name, text));
+  return unknown && `label ${name} cannot be followed: ${unknown}`;
 }
 
 export function formatLabelFault({ problem, remedy }: LabelFault): string {

@@ -1,5 +1,6 @@
 /** Reads labels by the table. The readers are total: an invalid value counts as absent. */
 
+import { splitSchedule } from "../../cron-zone.ts";
 import type { Feature } from "../features.ts";
 import {
   findRowError,
@@ -58,6 +59,11 @@ export function findValueError(labels: Labels, name: string): string | undefined
   return findRowError(findLabelRow(name), name, labels[name]);
 }
 
+/** The time zone that a label's schedule names. */
+export function findLabelZone(name: string, text = ""): string | undefined {
+  return findLabelRow(name)?.isSchedule ? splitSchedule(text).zone : undefined;
+}
+
 /** Inspect still shows what the client sent. */
 export function toStoredLabels(sent: Labels | undefined, place: LabelPlace): Labels {
   const stored = Object.entries(sent ?? {}).map(([name, text]) => {
@@ -74,7 +80,7 @@ export function listLabelFeatures(
 ): readonly { readonly name: string; readonly feature: Feature }[] {
   return Object.entries(labels).flatMap(([name, text]) => {
     const row = findLabelRow(name);
-    const feature = findRowFeature(row, text);
+    const feature = findLabelZone(name, text) ? "timeZones" : findRowFeature(row, text);
     return row?.on === place && feature && text !== row.off ? { name, feature } : [];
   });
 }

@@ -32,6 +32,8 @@ export interface LabelRow {
   readonly valueNeeds?: ReadonlyMap<string, Feature>;
   /** The label is accepted earlier, but has no effect until every manager has this feature. */
   readonly awaits?: Feature;
+  /** The value may name a time zone, which needs the feature `timeZones` and must be known. */
+  readonly isSchedule?: true;
   /** An invalid value gets a warning instead of an error, because releases have accepted it. */
   readonly isLenient?: true;
   /** The flag of `skein swarm update` that errors name. */

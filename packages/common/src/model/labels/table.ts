@@ -3,9 +3,9 @@
  * come from this table. That page (docs/reference/labels.md) says what each label means.
  */
 
-import { type CronSchedule, parseCron } from "../../cron.ts";
 import { UPDATE_STANDBY_MS_MAX } from "../../limits.ts";
 import { fail } from "../../result.ts";
+import { parseSchedule, type Schedule } from "../../schedule.ts";
 import { SHORT_TEXT_MAX } from "../../schema.ts";
 import { parseBindLabel } from "../bind-label.ts";
 import { parseDomainLabel } from "../domain.ts";
@@ -73,7 +73,7 @@ export const LABELS = {
   "skein.update.deadline": { on: "service", ...STORED_DURATION, default: "5m" },
   "skein.update.volumes": { on: "service", ...choice("exclusive", "shared") },
 
-  "skein.schedule": { on: "service", parse: cronUpTo(SHORT_TEXT_MAX) },
+  "skein.schedule": { on: "service", parse: cronUpTo(SHORT_TEXT_MAX), isSchedule: true },
   "skein.schedule.missed": { on: "service", ...choice("latest", "skip") },
   "skein.schedule.overlap": { on: "service", ...choice("skip", "replace") },
   "skein.job.on-change": { on: "service", ...choice("wait", "replace") },
@@ -125,6 +125,7 @@ export const LABELS = {
   "skein.snapshot.schedule": {
     on: "service",
     parse: parseSnapshotSchedule,
+    isSchedule: true,
     awaits: "volumeSets",
     protects: "snapshots",
   },
@@ -225,7 +226,13 @@ export const LABELS = {
     flag: "--error-pages",
   },
   // The schedule and the directory together must fit into the `settings` of a backup's report.
-  "skein.backup.schedule": { on: "cluster", parse: cronUpTo(400), off: "off", needs: "backups" },
+  "skein.backup.schedule": {
+    on: "cluster",
+    parse: cronUpTo(400),
+    isSchedule: true,
+    off: "off",
+    needs: "backups",
+  },
   "skein.backup.directory": {
     on: "cluster",
     parse: matching(/^\/\P{Cc}{0,399}$/u, "an absolute path of at most 400 characters"),
@@ -233,7 +240,13 @@ export const LABELS = {
     needs: "backups",
   },
   "skein.backup.keep": { on: "cluster", parse: parseBackupCount, default: "7", needs: "backups" },
-  "skein.backup.offsite": { on: "cluster", parse: parseCron, off: "off", needs: "volumeSets" },
+  "skein.backup.offsite": {
+    on: "cluster",
+    parse: parseSchedule,
+    isSchedule: true,
+    off: "off",
+    needs: "volumeSets",
+  },
   "skein.backup.coverage": { on: "cluster", parse: oneOf("all", "labeled"), needs: "backupChecks" },
   "skein.backup.offsite-request": { on: "cluster" },
   "skein.backup.restored-from": { on: "cluster" },
@@ -251,7 +264,9 @@ export type ProtectionLabel = {
   [Name in LabelName]: (typeof LABELS)[Name] extends { protects: string } ? Name : never;
 }[LabelName];
 
-function cronUpTo(lengthMax: number): LabelParser<CronSchedule> {
+function cronUpTo(lengthMax: number): LabelParser<Schedule> {
   return (text) =>
-    text.length > lengthMax ? fail(`it is longer than ${lengthMax} characters`) : parseCron(text);
+    text.length > lengthMax
+      ? fail(`it is longer than ${lengthMax} characters`)
+      : parseSchedule(text);
 }

@@ -7,7 +7,7 @@
 import { type Checked, notFound } from "@skein/common/api/api-error";
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import { formatWallTime } from "@skein/common/api/time";
-import { parseCron } from "@skein/common/cron";
+import { splitSchedule } from "@skein/common/cron-zone";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
 import type { Node } from "@skein/common/model/node";
 import { isNodeReserved } from "@skein/common/model/node";
@@ -28,7 +28,7 @@ import { getRollout } from "../../leader/orchestrator/rollout.ts";
 import { isServing, listSlotStates, type SlotState } from "../../leader/orchestrator/slot-state.ts";
 import { getUpdatePhase } from "../../leader/orchestrator/update-phase.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
-import { findNextJobTime } from "../../store/job-times.ts";
+import { findNextJobTime } from "../../store/job-schedule.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { explainDrainingTask } from "../drain/tasks.ts";
@@ -318,15 +318,15 @@ function describeDraining(view: ClusterView, task: Task, now: StoreTime): string
 function explainSchedule(service: Service, wall: number): readonly string[] {
   const { spec, job } = service;
   const schedule = getJobSchedule(spec.mode);
-  const times = schedule === undefined ? undefined : parseCron(schedule.cron);
-  if (schedule === undefined || times?.ok !== true) return [];
+  if (schedule === undefined) return [];
   if (isJobPaused(spec.mode)) return [`it is paused; to resume it: skein scale ${spec.name}=1`];
-  const next = findNextJobTime(service, times.value, wall);
+  const next = findNextJobTime(service, wall);
+  const { fields, zone = "UTC" } = splitSchedule(schedule.cron);
   const { startedAt, skipped } = job ?? {};
   return [
     ...(next === undefined
       ? []
-      : [`it runs next at ${formatWallTime(next)} (${schedule.cron}, in UTC)`]),
+      : [`it runs next at ${formatWallTime(next)} (${fields}, in ${zone})`]),
     ...(startedAt === undefined ? [] : [`its last run began at ${formatWallTime(startedAt)}`]),
     ...(skipped === undefined ? [] : [`its last scheduled run was skipped: ${skipped}`]),
   ];

@@ -1,9 +1,9 @@
 /** The state of scheduled backups, from the report that each manager keeps in the store. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { nextCronTime } from "@skein/common/cron";
 import type { BackupScheduleResponse } from "@skein/common/model/backup-schedule";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
+import { nextScheduleTime } from "@skein/common/schedule";
 import { type BackupPlan, readBackupPlan } from "../../store/backups/schedule.ts";
 import { nodeName } from "../../store/node-name.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -58,7 +58,7 @@ export function describeBackupSchedule(
   });
   if (plan === undefined) return { schedule: null, managers };
   const { cron, keep, schedule } = plan;
-  return { schedule: { cron, keep, nextAt: nextCronTime(schedule, wall) ?? 0 }, managers };
+  return { schedule: { cron, keep, nextAt: nextScheduleTime(schedule, wall) ?? 0 }, managers };
 }
 
 function listManagers(view: ClusterView): readonly Node[] {

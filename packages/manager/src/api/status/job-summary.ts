@@ -2,11 +2,10 @@
 
 import type { JobSummary } from "@skein/common/api/job-summary";
 import { formatWallTime } from "@skein/common/api/time";
-import { parseCron } from "@skein/common/cron";
 import type { Service } from "@skein/common/model/service";
-import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
+import { isJobPaused } from "@skein/common/model/service-mode";
 import { summarizeJobRun } from "../../leader/orchestrator/job-run.ts";
-import { findNextJobTime } from "../../store/job-times.ts";
+import { findNextJobTime } from "../../store/job-schedule.ts";
 import type { ClusterView } from "../../store/view.ts";
 
 /** Returns no field for a service that is not a job. */
@@ -21,9 +20,7 @@ export function describeJob(
   const hasEnded = run.state === "complete" || run.state === "failed";
   const times = hasEnded ? tasks.map(({ updatedAt }) => updatedAt) : [];
   const at = times.reduce((last, time) => Math.max(last, time), job.startedAt ?? 0);
-  const cron = isJobPaused(spec.mode) ? undefined : getJobSchedule(spec.mode)?.cron;
-  const schedule = cron === undefined ? undefined : parseCron(cron);
-  const next = schedule?.ok ? findNextJobTime(service, schedule.value, wall) : undefined;
+  const next = isJobPaused(spec.mode) ? undefined : findNextJobTime(service, wall);
   return {
     job: {
       ...run,

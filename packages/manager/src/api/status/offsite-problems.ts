@@ -1,11 +1,11 @@
 /** The problems and gauges of off-site backups. */
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { nextCronTime } from "@skein/common/cron";
 import type { Metrics } from "@skein/common/io/metrics";
 import { describeRecovery } from "@skein/common/model/anonymous-copy";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
 import { OFFSITE_SECRET } from "@skein/common/model/offsite";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
+import { nextScheduleTime } from "@skein/common/schedule";
 import { isStoppedByWriter } from "../../backups/backup-state.ts";
 import {
   adviseDownOwner,
@@ -99,7 +99,7 @@ interface History {
 
 function describeOverdue(plan: OffsitePlan, history: History, wall: number): string | undefined {
   const { savedAt, since, cause } = history;
-  const due = savedAt === undefined ? since : (nextCronTime(plan.schedule, savedAt) ?? wall);
+  const due = savedAt === undefined ? since : (nextScheduleTime(plan.schedule, savedAt) ?? wall);
   if (wall - due < OVERDUE_MS) return undefined;
   const hours = Math.floor((wall - (savedAt ?? since)) / HOUR_MS);
   const text = `no off-site backup of it has succeeded for ${hours} hours`;

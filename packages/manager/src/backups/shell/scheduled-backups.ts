@@ -7,6 +7,7 @@ import type { BackupReport, OffsiteReport } from "@skein/common/model/backup-sch
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { getSecretAssociatedData } from "@skein/common/model/secret";
 import type { Result } from "@skein/common/result";
+import { findZoneError } from "@skein/common/schedule";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import { writeBackup } from "@skein/common/system/backup/backup-file";
 import { createSealedFileKey } from "@skein/common/system/crypto/sealed-file";
@@ -97,6 +98,8 @@ export class ScheduledBackups {
   }
 
   async #save(plan: BackupPlan): Promise<void> {
+    const zoneError = findZoneError(plan.schedule.zone);
+    if (zoneError !== undefined) throw new Error(zoneError);
     const { bundles, config, view, trust } = this.#deps;
     const at = this.#deps.wall();
     const { directory = this.#defaultDirectory, keep } = plan;

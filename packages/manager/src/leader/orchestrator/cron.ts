@@ -8,13 +8,19 @@
  *       time older than `CRON_LATE_MS_MAX` runs only under `missed: latest`.
  */
 
-import { type CronSchedule, lastCronTime, nextCronTime, parseCron } from "@skein/common/cron";
 import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
+import {
+  findZoneError,
+  lastScheduleTime,
+  nextScheduleTime,
+  type Schedule,
+} from "@skein/common/schedule";
 import { addStoreTime, isAhead, type StoreTime } from "@skein/common/time";
 import type { Command } from "../../store/command.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
+import { findDueJobTime, readJobSchedule } from "../../store/job-schedule.ts";
 import { getJobPosition, isJobTimeOpen } from "../../store/job-times.ts";
 import { isRehearsal, REHEARSAL_REASON } from "../../store/rehearsal.ts";
 import { isJobSlotActive } from "./job.ts";
@@ -29,12 +35,11 @@ export function runScheduledJobs(context: ControllerContext): ControllerDecision
   const commands: Command[] = [];
   let again: StoreTime | undefined;
   for (const service of listActiveServices(context.view)) {
-    const schedule = getJobSchedule(service.spec.mode);
-    const times = schedule === undefined ? undefined : parseCron(schedule.cron);
-    if (times?.ok !== true) continue;
-    const command = dueRun(context, service, times.value);
+    const times = readJobSchedule(service);
+    if (times === undefined) continue;
+    const command = dueRun(context, service, times);
     if (command !== undefined) commands.push(command);
-    const next = nextCronTime(times.value, context.wall);
+    const next = nextScheduleTime(times, context.wall);
     // Check again after `CRON_POLL_MS` at the latest, because the wall clock may be changed.
     const waitMs = Math.min(CRON_POLL_MS, (next ?? Number.POSITIVE_INFINITY) - context.wall);
     again = earlierDeadline(again, addStoreTime(context.now, waitMs));
@@ -45,7 +50,7 @@ export function runScheduledJobs(context: ControllerContext): ControllerDecision
 function dueRun(
   context: ControllerContext,
   service: Service,
-  times: CronSchedule,
+  times: Schedule,
 ): Command | undefined {
   const { view, wall } = context;
   const { id: serviceId } = service;
@@ -55,14 +60,34 @@ function dueRun(
     return { kind: "run-job", serviceId, scheduledFor, isSetBack: true };
   }
 
-  const scheduledFor = lastCronTime(times, wall);
-  if (scheduledFor === undefined || !isJobTimeOpen(service, scheduledFor)) return undefined;
-  // A clock that was behind returns to the last time before the job, which it has not missed.
+  const zoneError = findZoneError(times.zone);
+  if (zoneError !== undefined) return reportUnknownZone(service, zoneError);
+
+  const scheduledFor = findDueJobTime(service, times, wall);
+  if (scheduledFor === undefined) return undefined;
   const isLate = wall - scheduledFor > CRON_LATE_MS_MAX;
-  if (isLate && scheduledFor === lastCronTime(times, service.createdAt)) return undefined;
+  if (isLate && precedesJob(service, times, wall)) return undefined;
   const skipped = whySkipped(context, service, isLate);
   const due = { kind: "run-job", serviceId, scheduledFor } as const;
-  return skipped === undefined ? due : { ...due, skipped };
+  if (skipped !== undefined) return { ...due, skipped };
+  if (times.zone === undefined) return due;
+  return { ...due, previous: Math.max(0, lastScheduleTime(times, scheduledFor - 1) ?? 0) };
+}
+
+/**
+ * A clock that was behind returns to the last time before the job, which it has not missed. So may
+ * a new zone, but a job that has run in its former zone is owed that time.
+ */
+function precedesJob({ job, createdAt }: Service, times: Schedule, wall: number): boolean {
+  if (job?.formerZone !== undefined && job.startedAt !== undefined) return false;
+  return lastScheduleTime(times, wall) === lastScheduleTime(times, createdAt);
+}
+
+/** Every manager then shows the cause. Only a millisecond passes, so the next run stays owed. */
+function reportUnknownZone(service: Service, skipped: string): Command | undefined {
+  const scheduledFor = getJobPosition(service.job) + 1;
+  if (service.job?.skipped === skipped || !isJobTimeOpen(service, scheduledFor)) return undefined;
+  return { kind: "run-job", serviceId: service.id, scheduledFor, skipped };
 }
 
 function whySkipped(

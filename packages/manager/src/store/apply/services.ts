@@ -196,13 +196,13 @@ function hasStatus({ updateStatus }: Service, status: UpdateStatus): boolean {
  * scheduled time once. The same decision from a second leader is a no-op.
  */
 export const applyRunJob: CommandHandler<"run-job"> = (draft, command) => {
-  const { serviceId, scheduledFor, skipped } = command;
+  const { serviceId, scheduledFor, skipped, previous } = command;
   const service = draft.view.services.get(serviceId);
   const job = service?.job;
   const pass = (row: Service, status: JobStatus): JobStatus =>
     draft.ctx.commandVersion < FEATURES.wrongClocks
       ? { ...status, scheduledFor }
-      : passJobTime(row, status, scheduledFor, skipped === undefined);
+      : passJobTime(row, status, { time: scheduledFor, hasRun: skipped === undefined, previous });
   if (service === undefined || job === undefined || service.removed === true) {
     draft.skip(serviceId, "service is gone");
   } else if (getJobSchedule(service.spec.mode) === undefined) {

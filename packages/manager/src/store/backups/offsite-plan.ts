@@ -1,8 +1,8 @@
 /** What the cluster's settings say about off-site backups (docs/internals/volumes.md). */
 
-import { type CronSchedule, parseCron } from "@skein/common/cron";
 import { BACKUP_SCHEDULE_OFF, type OffsiteReport } from "@skein/common/model/backup-schedule";
 import { getSetRepository, OFFSITE_SECRET } from "@skein/common/model/offsite";
+import { parseSchedule, type Schedule } from "@skein/common/schedule";
 import { crc32 } from "@skein/common/wire/crc32";
 import { isRehearsal } from "../rehearsal.ts";
 import type { ClusterView } from "../view.ts";
@@ -10,7 +10,7 @@ import { hasScheduleFired } from "./schedule.ts";
 
 export interface OffsitePlan {
   readonly cron: string;
-  readonly schedule: CronSchedule;
+  readonly schedule: Schedule;
   /**
    * Changes with the destination, its credentials and the cluster, and when the user asks for a
    * backup now. Whatever was last tried under another ID is due at once.
@@ -25,7 +25,7 @@ export function readOffsitePlan(view: ClusterView): OffsitePlan | undefined {
   const { cluster } = view;
   const cron = cluster?.labels?.["skein.backup.offsite"] ?? BACKUP_SCHEDULE_OFF;
   if (cluster === undefined || cron === BACKUP_SCHEDULE_OFF || isRehearsal(view)) return undefined;
-  const [schedule, secret] = [parseCron(cron), view.secretByName(OFFSITE_SECRET)];
+  const [schedule, secret] = [parseSchedule(cron), view.secretByName(OFFSITE_SECRET)];
   if (!schedule.ok || secret === undefined) return undefined;
   return {
     cron,

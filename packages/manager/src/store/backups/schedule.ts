@@ -7,18 +7,18 @@
  *   B2. A failed backup never costs an earlier one: the newest `keep` files always stay.
  */
 
-import { type CronSchedule, lastCronTime } from "@skein/common/cron";
 import { BACKUP_PASSPHRASE_SECRET, type BackupReport } from "@skein/common/model/backup-schedule";
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import type { Secret } from "@skein/common/model/secret";
 import { fail, ok, type Result } from "@skein/common/result";
+import { findZoneError, lastScheduleTime, type Schedule } from "@skein/common/schedule";
 import { isAhead } from "@skein/common/time";
 import { isRehearsal } from "../rehearsal.ts";
 import type { ClusterView } from "../view.ts";
 
 export interface BackupSettings {
   readonly cron: string;
-  readonly schedule: CronSchedule;
+  readonly schedule: Schedule;
   readonly keep: number;
   /** Undefined means `backups` in the manager's state directory. */
   readonly directory: string | undefined;
@@ -73,12 +73,14 @@ export function isBackupDue(
 ): boolean {
   if (report?.settings !== plan.id || report.saved === undefined) return true;
   if (report.error !== undefined) return true;
+  // The attempt fails, and so reports the zone.
+  if (findZoneError(plan.schedule.zone) !== undefined) return true;
   return hasScheduleFired(plan.schedule, report.saved.at, wall);
 }
 
 /** Whether a time of the schedule has come since the backup of `at`. */
-export function hasScheduleFired(schedule: CronSchedule, at: number, wall: number): boolean {
-  const due = lastCronTime(schedule, wall) ?? 0;
+export function hasScheduleFired(schedule: Schedule, at: number, wall: number): boolean {
+  const due = lastScheduleTime(schedule, wall) ?? 0;
   return at < due || isAhead(at, wall);
 }
 

@@ -285,10 +285,11 @@ const MODES: readonly SpecFlag[] = [
     ["Mode", "ReplicatedJob", "MaxConcurrent"],
     parseCountFlag,
   ),
-  fieldFlag("--schedule <cron>", 'Run as a job on a cron schedule in UTC, such as "*/5 * * * *"', [
-    "Labels",
-    "skein.schedule",
-  ]),
+  fieldFlag(
+    "--schedule <cron>",
+    'Run as a job on a cron schedule: "0 3 * * *" in UTC, or "CRON_TZ=Europe/Berlin 0 3 * * *"',
+    ["Labels", "skein.schedule"],
+  ),
   fieldFlag("--endpoint-mode <mode>", "Endpoint mode: vip or dnsrr", ["EndpointSpec", "Mode"]),
 ];
 

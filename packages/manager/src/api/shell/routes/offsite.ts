@@ -1,6 +1,5 @@
 /** /skein/v1/backup/offsite: the destination of off-site backups. No response has a credential. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseCron } from "@skein/common/cron";
 import { secretId } from "@skein/common/ids";
 import {
   type Destination,
@@ -10,6 +9,7 @@ import {
   offsiteRequestSchema,
 } from "@skein/common/model/offsite";
 import { CREDENTIALS_BYTES_MAX, parseDestination } from "@skein/common/model/offsite-destination";
+import { findZoneError, parseSchedule } from "@skein/common/schedule";
 import { decodeWith } from "@skein/common/schema";
 import { errorReply, orThrow, type Reply, typedJson } from "@skein/common/system/http/reply";
 import { describeOffsite } from "../../../backups/offsite-status.ts";
@@ -66,8 +66,9 @@ const configure = skeinHandler("use the destination", [], async (backend, reques
   if (view.cluster === undefined || offsite === undefined) {
     return errorReply(503, "not-ready", `${CANNOT}: the cluster is still initializing\nTry again.`);
   }
-  const times = parseCron(schedule);
-  if (!times.ok) return reject(`the schedule is invalid: ${times.error}`);
+  const times = parseSchedule(schedule);
+  const invalid = times.ok ? findZoneError(times.value.zone) : times.error;
+  if (invalid !== undefined) return reject(`the schedule is invalid: ${invalid}`);
   const creation = (await offsite.load()).create(id, destination.value);
   const checked = await Promise.race([creation, sleep(CHECK_WAIT_MS, undefined)]);
   if (checked === undefined) {

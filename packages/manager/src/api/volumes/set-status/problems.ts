@@ -1,12 +1,12 @@
 /** The problems of sets, except those of off-site backups. No remedy loses data unasked. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
-import { lastCronTime } from "@skein/common/cron";
 import { readLabel } from "@skein/common/model/labels/read";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import type { Service } from "@skein/common/model/service";
 import { parseSnapshotSchedule } from "@skein/common/model/snapshot-labels";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
+import { lastScheduleTime } from "@skein/common/schedule";
 import { getRemainingMs } from "@skein/common/time";
 import { isSetLabeled, isSetRemoved } from "../../../leader/volumes/sets/coverage.ts";
 import { adviseSchedule } from "../../../leader/volumes/sets/groups.ts";
@@ -117,7 +117,7 @@ function findSnapshotIssue({ view, wall, set }: Context): Issue {
     if (takenAt === undefined) return wall - graceMs > Math.max(set.createdAt, updatedAt);
     // `verifiedAt` is reset when a schedule returns. Nothing was due while there was none.
     const since = Math.max(takenAt, set.captures?.verifiedAt ?? wall);
-    return since < (lastCronTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;
+    return since < (lastScheduleTime(schedule, wall - graceMs) ?? 0) - CLOCK_SKEW_MS;
   });
   if (!isOverdue || set.operation !== undefined) return undefined;
   const remedy = offerSnapshot(view, set) ?? "skein volume ls";

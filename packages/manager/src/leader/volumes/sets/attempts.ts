@@ -1,8 +1,8 @@
 /** Starts a set's captures and off-site backups when they are due, and records how they end. */
 
-import { type CronSchedule, nextCronTime } from "@skein/common/cron";
 import { isJob } from "@skein/common/model/service-mode";
 import type { Attempts, VolumeSet } from "@skein/common/model/volume-set";
+import { nextScheduleTime, type Schedule } from "@skein/common/schedule";
 import { getRemainingMs, isAhead } from "@skein/common/time";
 import { type OffsitePlan, readOffsiteRequest } from "../../../store/backups/offsite-plan.ts";
 import type { ControllerContext } from "../../../store/decision.ts";
@@ -48,7 +48,7 @@ export type AttemptKind = "captures" | "backups";
 
 interface Recurrence extends Participants {
   readonly kind: AttemptKind;
-  readonly schedules: readonly CronSchedule[];
+  readonly schedules: readonly Schedule[];
   /** An attempt is due when this changes. */
   readonly basis: string;
   /** When an attempt that only checks is due. */
@@ -316,7 +316,7 @@ function getDueTime(attempts: Attempts, schedules: Recurrence["schedules"], fail
   const { failures, startedAt } = attempts;
   const retry =
     failures > 0 ? [failedAt + getBackoffMs(failures, RETRY_MS_FIRST, RETRY_MS_MAX)] : [];
-  return Math.min(...retry, ...schedules.flatMap((one) => nextCronTime(one, startedAt) ?? []));
+  return Math.min(...retry, ...schedules.flatMap((one) => nextScheduleTime(one, startedAt) ?? []));
 }
 
 export function failAttempt(

@@ -5,11 +5,11 @@
  * backup that meets one.
  */
 
-import type { CronSchedule } from "@skein/common/cron";
 import { readLabel } from "@skein/common/model/labels/read";
 import type { Service } from "@skein/common/model/service";
 import { isJob } from "@skein/common/model/service-mode";
 import type { VolumeSet } from "@skein/common/model/volume-set";
+import type { Schedule } from "@skein/common/schedule";
 import { type OffsitePlan, readOffsitePlan } from "../../../store/backups/offsite-plan.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { listWritableSources } from "../../../store/volumes/mounts.ts";
@@ -40,9 +40,9 @@ export function isOptedOut({ labels }: Service["spec"]): boolean {
   return labels["skein.backup.uncovered"] === "ignore";
 }
 
-const schedules = new WeakMap<object, CronSchedule | undefined>();
+const schedules = new WeakMap<object, Schedule | undefined>();
 
-export function listLabelSchedules(services: readonly Service[]): readonly CronSchedule[] {
+export function listLabelSchedules(services: readonly Service[]): readonly Schedule[] {
   return services.flatMap(({ spec: { labels } }) => {
     if (!("skein.snapshot.schedule" in labels)) return [];
     if (!schedules.has(labels)) schedules.set(labels, readLabel(labels, "skein.snapshot.schedule"));
@@ -76,7 +76,7 @@ export function isSetRemoved(view: ClusterView, set: VolumeSet): boolean {
 }
 
 /** The schedules of its services' labels, or else that of an automatic standby. */
-export function listSnapshotSchedules(view: ClusterView, set: VolumeSet): readonly CronSchedule[] {
+export function listSnapshotSchedules(view: ClusterView, set: VolumeSet): readonly Schedule[] {
   const services = listSetServices(view, set);
   const labeled = listLabelSchedules(services);
   const plan = labeled.length === 0 && coversAll(view) && getOffsitePlan(view);
