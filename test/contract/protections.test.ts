@@ -18,6 +18,7 @@ interface Sample {
 const SAMPLES: Readonly<Record<string, Sample>> = {
   "skein.http.basic-auth": { on: "users" },
   "skein.http.basic-auth.paths": { on: "/admin", off: "/other" },
+  "skein.lb.allow": { on: "/admin=10.0.0.0/8" },
   "skein.tls": { on: "site" },
   "skein.domain": { on: "shop.example" },
   "skein.placement.ports": { on: "127.0.0.1:8080:80", off: "0.0.0.0:8080:80" },
@@ -207,6 +208,20 @@ describe("protections", () => {
     expect(cluster.labels)
       .to.include(PASSWORD)
       .and.not.have.property("skein.http.basic-auth.paths");
+  });
+
+  it("end where an allow list widens, and not where it narrows", async () => {
+    await accepted(cluster.deploy({ "skein.lb.allow": "10.0.0.0/8,2001:db8::/32" }));
+    for (const [list, end] of [
+      ["10.1.0.0/16, 2001:db8::7, 10.2.3.4", ""],
+      ["10.1.0.0/16,10.2.3.0/24,::1", "the list also admits 10.2.3.0/24, ::1"],
+      ["/a,/b=::1", "the list applies only to /a,/b, instead of /"],
+      ["/a*,/b,/c=::1", ""],
+      ["::1", ""],
+    ] as const) {
+      const { text } = await accepted(cluster.update({ "skein.lb.allow": list }));
+      expect(text.replace(/.*protection skein.lb.allow ends: /, ""), list).to.equal(end);
+    }
   });
 
   it("keep one loopback port while the file opens another, and close an unlisted one", async () => {

@@ -1,18 +1,19 @@
-/** Authentication, a stripped prefix and response headers, over real sockets. */
+/** Authentication, allow lists, a stripped prefix and response headers, over real sockets. */
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { Agent, createServer, get, type IncomingMessage } from "node:http";
 import * as http2 from "node:http2";
-import type { Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import { silentLog } from "@skein/common/io/log";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
+import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import { systemClock } from "@skein/common/system/system-clock";
 import { PasswordThread } from "@skein/worker/dataplane/shell/passwords/password-thread";
 import { expect } from "chai";
-import { until } from "../support/wait.ts";
+import { eventually, until } from "../support/wait.ts";
 import {
   BASE_PORT,
   dial,
@@ -50,7 +51,7 @@ describe("ingress with labels for authentication, a prefix and response headers"
   let agent: Agent;
   let pem: Buffer;
   let retried = 0;
-  const sessions: http2.Http2Session[] = [];
+  const sessions: http2.ClientHttp2Session[] = [];
 
   before(async () => {
     const identity = await makeIdentity(await makeAuthority(), "node-67");
@@ -59,6 +60,7 @@ describe("ingress with labels for authentication, a prefix and response headers"
     pem = Buffer.from(identity.certificatePem + identity.privateKeyPem);
     const server = createServer(({ url, headers }, response) => {
       if (url === "/retry" && ++retried === 1) response.destroy();
+      else if (url === "/events") response.write("data\n");
       else response.writeHead(200, TASK_HEADERS).end(JSON.stringify({ url, ...headers }));
     });
     server.on("upgrade", (_request, socket) => {
@@ -68,6 +70,7 @@ describe("ingress with labels for authentication, a prefix and response headers"
     server.on("clientError", (_error, socket) => socket.write("?"));
     const grpc = http2.createServer().on("stream", (stream, headers) => {
       stream.respond({ ":status": 200, ...TASK_HEADERS });
+      if (headers[":path"] === "/events") return void stream.on("error", () => undefined);
       stream.end(JSON.stringify({ url: headers[":path"], ...headers }));
     });
     [task, grpcTask] = [new TestTask(node, BASE_PORT + 975), new TestTask(node, BASE_PORT + 976)];
@@ -97,10 +100,14 @@ describe("ingress with labels for authentication, a prefix and response headers"
     node.send({ kind: "certificate", name, data: Buffer.from(users) });
   }
 
-  async function publish(labels: Strings, to = task): Promise<void> {
+  async function publish(labels: Strings, to = task, settings?: IngressSettings): Promise<void> {
     const options = parseIngressOptions(labels);
     const ingress = options.ok ? options.value : expect.fail(options.error);
-    node.send({ kind: "routes", routes: [{ ...routeTo(port, [to]), ingress }] });
+    node.send({
+      kind: "routes",
+      routes: [{ ...routeTo(port, [to]), ingress }],
+      ...(settings && { ingress: settings }),
+    });
     await node.waitFor("listening", (message) => message.publishedPort === port);
   }
 
@@ -290,6 +297,142 @@ describe("ingress with labels for authentication, a prefix and response headers"
       const { seen } = await request("/admin", { ...call, ...ANN });
       expect(seen).to.include({ "x-forwarded-user": "ann" });
     }
+  });
+
+  describe("an allow list", () => {
+    const [LISTED, OTHER, PROXY] = ["127.0.9.1", "127.0.8.1", "127.0.9.200"];
+    const ALLOW = { "skein.lb.allow": "2001:db8::/32,127.0.9.0/24" };
+    const BINARY = "\0binary\r\n";
+    const sockets: Socket[] = [];
+    afterEach(() => {
+      for (const socket of sockets.splice(0)) socket.destroy();
+    });
+
+    const request = (path: string, fields = "") =>
+      `GET ${path} HTTP/1.1\r\nHost: a\r\n${fields}\r\n`;
+
+    /** `reply` is a status, the task's "?" on plain TCP, or "closed". */
+    async function openFrom(localAddress: string, bytes: string) {
+      // A reset may arrive before the connection is reported.
+      const socket = connect({ host: node.address, port, localAddress });
+      sockets.push(socket.on("error", () => undefined));
+      socket.write(bytes);
+      const closed = new Promise<string>((done) => socket.once("close", () => done("closed")));
+      const data = new Promise<string>((done) => socket.once("data", (got) => done(String(got))));
+      const whole = await Promise.race([data, closed]);
+      return { socket, closed, whole, reply: /^HTTP\/1.1 (\d+)/.exec(whole)?.[1] ?? whole };
+    }
+
+    async function expectReplies(cases: readonly (readonly [string, string, string])[]) {
+      for (const [from, bytes, reply] of cases) {
+        expect((await openFrom(from, bytes)).reply, `${from}: ${bytes}`).to.equal(reply);
+      }
+    }
+
+    it("admits only listed clients to HTTP and plain TCP, and logs why not", async () => {
+      await publish({ ...ALLOW, "skein.http.trust-forwarded": "true" });
+      await expectReplies([
+        [LISTED, request("/"), "200"],
+        [LISTED, BINARY, "?"],
+        [LISTED, `${UPGRADE}\r\n`, "101"],
+        [OTHER, request("/", `X-Forwarded-For: ${LISTED}\r\nX-Real-IP: ${LISTED}\r\n`), "403"],
+        [OTHER, `${UPGRADE}\r\n`, "403"],
+        [OTHER, BINARY, "closed"],
+        [OTHER, "", "closed"],
+      ]);
+      expect((await openFrom(OTHER, request("/x"))).whole).to.not.match(/127\.0\.9|2001/);
+      await eventually(20_000, "the access log", () => {
+        const log = readdirSync(node.accessDirectory)
+          .filter((name) => name.startsWith(`web${port}`))
+          .map((name) => readFileSync(join(node.accessDirectory, name), "utf8"))
+          .join("\n");
+        expect(log).to.match(/^127.0.8.1 .*"GET \/x HTTP\/1.1" 403 .*ms address-not-allowed$/m);
+        expect(log).to.match(/^127.0.8.1 .*"- :\d+ TCP" 403 .*ms address-not-allowed$/m);
+        expect(log).to.match(/^127.0.9.1 .* 200 .*ms$/m);
+      });
+    });
+
+    it("covers the spellings of its paths, and comes before the password", async () => {
+      await publish({ ...PATHS, "skein.lb.allow": "/admin,/metrics=127.0.9.0/24" });
+      await expectReplies([
+        [OTHER, request("/"), "200"],
+        [OTHER, request("/admin", `Authorization: ${ANN.authorization}\r\n`), "403"],
+        [OTHER, request("/admin"), "403"],
+        [OTHER, request("//%4detrics.json"), "403"],
+        [OTHER, request("/x/../metrics"), "403"],
+        [OTHER, BINARY, "400"],
+        [LISTED, request("/metrics"), "200"],
+        [LISTED, request("/admin"), "401"],
+      ]);
+    });
+
+    it("takes the client from a trusted proxy, and refuses if that names none", async () => {
+      const settings = { trustedProxies: [PROXY], healthPath: "/up" };
+      const from = (chain: string) => request("/", `X-Forwarded-For: ${chain}\r\n`);
+      await publish(ALLOW, task, settings);
+      await expectReplies([
+        [PROXY, from("2001:db8::7"), "200"],
+        [PROXY, from(`::ffff:${LISTED}`), "200"],
+        [PROXY, from(`${LISTED}, ${OTHER}`), "403"],
+        [PROXY, from("unknown"), "403"],
+        [PROXY, request("/"), "403"],
+        [PROXY, BINARY, "closed"],
+        [PROXY, request("/up"), "200"],
+        [OTHER, request("/up"), "200"],
+      ]);
+
+      port += 1;
+      const header = (client: string) => `PROXY TCP4 ${client} 127.0.0.1 1 2\r\n`;
+      const tcp = { ...ALLOW, "skein.protocol": "tcp" };
+      await publish(tcp, task, { ...settings, proxyProtocolPorts: [] });
+      await expectReplies([
+        [PROXY, header(LISTED) + BINARY, "?"],
+        [PROXY, header(OTHER) + BINARY, "closed"],
+        [PROXY, `PROXY UNKNOWN\r\n${BINARY}`, "closed"],
+        [OTHER, header(LISTED) + BINARY, "closed"],
+      ]);
+    });
+
+    it("ends the open connections and responses of only those that it now refuses", async () => {
+      const openAll = (from: string) =>
+        Promise.all([BINARY, `${UPGRADE}\r\n`, request("/events")].map((it) => openFrom(from, it)));
+      await publish({});
+      const [kept, narrowed, refused] = [
+        await openAll(LISTED),
+        await openAll("127.0.9.2"),
+        await openAll(OTHER),
+      ];
+      for (const [list, ended] of [
+        ["127.0.9.0/24", refused],
+        [LISTED, narrowed],
+      ] as const) {
+        expect(ended.map(({ socket }) => socket.readyState).join()).to.equal("open,open,open");
+        await publish({ "skein.lb.allow": list });
+        await Promise.all(ended.map(({ closed }) => closed));
+        await expectReplies([[LISTED, request("/"), "200"]]);
+      }
+      expect(kept.map(({ socket }) => socket.readyState).join()).to.equal("open,open,open");
+    });
+
+    it("ends and refuses streams of HTTP/2 and gRPC", async () => {
+      const grpc = { ":method": "POST", "content-type": "application/grpc" };
+      for (const [to, call, refusal] of [
+        [task, {}, { ":status": 403 }],
+        [grpcTask, grpc, { "grpc-status": "7" }],
+      ] as const) {
+        port += 1;
+        await publish({ "skein.tls": "pem", "skein.lb.allow": "127.0.0.0/8" }, to);
+        const send = connectHttp2();
+        const stream = sessions.at(-1)?.request({ ":path": "/events", ...call }) ?? expect.fail();
+        const closed = new Promise((done) => stream.once("close", done));
+        stream.on("error", () => undefined).resume();
+        expect((await once(stream.end(), "response"))[0]).to.include({ ":status": 200 });
+
+        await publish({ "skein.tls": "pem", "skein.lb.allow": "192.0.2.7" }, to);
+        await closed;
+        expect((await send("/", call)).headers).to.include(refusal);
+      }
+    });
   });
 
   it("bounds the password checks of one client, and of all", async () => {

@@ -7,7 +7,7 @@ import { type IngressOptions, parseIngressOptions } from "@skein/common/model/in
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
 import type { Labels } from "@skein/common/model/labels/row";
 import type { ServiceRoute } from "@skein/common/model/routes";
-import { splitRoute } from "@skein/common/model/split-route";
+import { joinRoutes, splitRoute } from "@skein/common/model/split-route";
 import { instant } from "@skein/common/time";
 import { findIngressBypass } from "@skein/manager/api/engine/service-labels";
 import { port, serviceSpec } from "@skein/manager/store/testing";
@@ -24,11 +24,12 @@ import { buildNftProtectedChain } from "@skein/worker/planes/kernel/protected-po
 import { expect } from "chai";
 
 /** For each label that restricts access, a value that keeps out an anonymous `CLIENT`. */
-const SAMPLES: Labels = { "skein.http.basic-auth": "users" };
+const SAMPLES: Labels = { "skein.http.basic-auth": "users", "skein.lb.allow": "10.0.0.0/8" };
 const CLIENT = "203.0.113.7";
+const origin = { client: { address: CLIENT, port: 1 }, isHttps: false };
 
 /** The fields of a route's `http` that keep nobody out by themselves. */
-const OPEN_FIELDS = ["stripPrefix", "responseHeaders", "basicAuthPaths"];
+const OPEN_FIELDS = ["stripPrefix", "responseHeaders", "basicAuthPaths", "allowPaths"];
 
 const RESTRICTING = [...LABEL_ROWS].filter(([, { restricts }]) => restricts !== undefined);
 
@@ -63,7 +64,7 @@ function admit(
 
   const parsed = parseRequestHeadText(`GET ${target} HTTP/1.1\r\nHost: ${host}\r\n`);
   const head = parsed.kind === "head" ? parsed.head : expect.fail(target);
-  return new Promise((done) => gate.admit({ port: 80, head, client: CLIENT }, done));
+  return new Promise((done) => gate.admit({ port: 80, head, origin }, done));
 }
 
 function buildResetRules(labels: Labels): string {
@@ -142,9 +143,9 @@ describe("the labels that restrict access", () => {
         const options = toOptions(labels);
         expect(mayRestrictMore(options.http, undefined)).to.equal(true);
         expect(mayRestrictMore(options.http, toOptions(labels).http)).to.equal(false);
-        expect(mayReachTask(options, admitted)).to.equal(false);
-        expect(mayReachTask(options, undefined)).to.equal(false);
-        expect(mayReachTask(toOptions(open), undefined)).to.equal(true);
+        expect(mayReachTask(options, { origin, head: admitted.head, admitted })).to.equal(false);
+        expect(mayReachTask(options, { origin })).to.equal(false);
+        expect(mayReachTask(toOptions(open), { origin })).to.equal(true);
       });
 
       it("resets the connections that the kernel forwards", () => {
@@ -152,8 +153,9 @@ describe("the labels that restrict access", () => {
         expect(buildResetRules(open)).to.equal("");
       });
 
-      it("gets no probe, which would pass the checks by", () => {
-        expect([isProbed(labels), isProbed(open)]).to.deep.equal([false, true]);
+      it("gets no probe if the task could expect a user from the checks", () => {
+        expect(isProbed(labels)).to.equal(name === "skein.lb.allow");
+        expect(isProbed(open)).to.equal(true);
       });
 
       it("is refused where clients would not go through the ingress", () => {
@@ -171,6 +173,8 @@ describe("the labels that restrict access", () => {
       it("is not served by a node that would drop its field", () => {
         const rows = splitRoute(toRoute(labels));
         expect(rows.map(({ ports }) => ports.length)).to.deep.equal([0, 1]);
+
+        expect(joinRoutes(rows)).to.deep.equal([toRoute(labels)]);
 
         // Released nodes join the rows by `portsOf`, and know no restriction but the password.
         const isJoined = rows.some(({ portsOf }) => portsOf !== undefined);

@@ -42,3 +42,7 @@ export function isInIpRanges(ranges: readonly IpRange[], address: IpAddress | un
     ({ first, last }) => typeof first === typeof address && first <= address && address <= last,
   );
 }
+
+export function containsIpRange(outer: IpRange, { first, last }: IpRange): boolean {
+  return isInIpRanges([outer], first) && isInIpRanges([outer], last);
+}

@@ -311,9 +311,10 @@ describe("the losses of run --update", () => {
   });
   const password = (name: string) => spec({}, { "skein.http.basic-auth": name });
 
-  it("names the flag of a missing password, secret or volume", () => {
+  it("names the flag of a missing password, allow list, secret or volume", () => {
     const flags = [
       [password("users"), "--label skein.http.basic-auth=users"],
+      [spec({}, { "skein.lb.allow": "10.0.0.0/8" }), "--label skein.lb.allow=10.0.0.0/8"],
       [spec(secret("key")), "--secret key"],
       [spec(secret("key", "api")), "--secret 'source=key,target=api'"],
       [spec(mount("data", "/data")), "-v data:/data"],

@@ -37,7 +37,7 @@ export function findMissingFlags({ before, after }: Rerun): readonly Loss[] {
 
 /** A flag with the same source or the same target takes its place. */
 interface Attachment {
-  readonly kind: "password" | "secret" | "volume";
+  readonly kind: "password" | "allow list" | "secret" | "volume";
   readonly source: string;
   readonly target: string;
   readonly effect: string;
@@ -52,10 +52,16 @@ interface SecretReference {
 }
 
 const PASSWORD_LABEL = "skein.http.basic-auth";
+const ALLOW_LABEL = "skein.lb.allow";
 
 function listAttachments({ Labels = {}, TaskTemplate }: ApiServiceSpec): readonly Attachment[] {
   const { Secrets = [], Mounts = [] } = TaskTemplate?.ContainerSpec ?? {};
-  return [...listPasswords(Labels), ...Secrets.map(describeSecret), ...Mounts.flatMap(listVolumes)];
+  return [
+    ...listPasswords(Labels),
+    ...listAllowLists(Labels),
+    ...Secrets.map(describeSecret),
+    ...Mounts.flatMap(listVolumes),
+  ];
 }
 
 function listPasswords(labels: ApiLabels): readonly Attachment[] {
@@ -70,6 +76,21 @@ function listPasswords(labels: ApiLabels): readonly Attachment[] {
       effect: "its password, so anyone could reach it",
       flag: set.map((label) => `--label ${shellQuote(`${label}=${labels[label]}`)}`).join(" "),
       removal: set.map((label) => `--label-rm ${label}`).join(" "),
+    },
+  ];
+}
+
+function listAllowLists(labels: ApiLabels): readonly Attachment[] {
+  const source = labels[ALLOW_LABEL];
+  if (!source) return [];
+  return [
+    {
+      kind: "allow list",
+      source,
+      target: "",
+      effect: "its allow list, so any address could reach it",
+      flag: `--label ${shellQuote(`${ALLOW_LABEL}=${source}`)}`,
+      removal: `--label-rm ${ALLOW_LABEL}`,
     },
   ];
 }

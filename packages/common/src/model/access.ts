@@ -18,6 +18,14 @@ export function listRestrictions(http: HttpOptions | undefined): readonly Restri
   return RESTRICTIONS.filter((field) => http?.[field] !== undefined);
 }
 
+/** The path prefixes that a restriction is for. Undefined if it is for all. */
+export function getRestrictedPaths(
+  http: HttpOptions | undefined,
+  restriction: Restriction,
+): readonly string[] | undefined {
+  return http?.[`${restriction}Paths`];
+}
+
 export function restrictsAccess(http: HttpOptions | undefined): boolean {
   return http !== undefined && listRestrictions(http).length > 0;
 }

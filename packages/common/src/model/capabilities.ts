@@ -14,6 +14,8 @@ export type Capability =
   | "volume-mounts"
   /** It takes a mount's target as a path in the task's project. */
   | "project-mounts"
+  /** It applies `skein.lb.allow`. */
+  | "allow-lists"
   /** It keeps tasks on their internal networks, on the loopback plane. */
   | "internal-networks"
   /** It keeps all containers from reaching outside, in a rehearsal. */

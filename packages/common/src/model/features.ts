@@ -159,6 +159,8 @@ export const FEATURES = {
   failedVersions: 18,
   /** `CRON_TZ` in a schedule, a job's `formerZone`, and `previous` in a run. */
   timeZones: 18,
+  /** `skein.lb.allow`. Older managers refuse it. */
+  allowLists: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,6 +1,6 @@
 /**
- * The labels for prefixes, passwords and response headers. An older manager refuses them, and
- * an older node must not serve a service that has one (split-route.ts).
+ * The labels for prefixes, passwords, allow lists and response headers. An older manager refuses
+ * them, and an older node must not serve a service that has one (split-route.ts).
  */
 import * as v from "valibot";
 import { omitUndefined } from "../omit-undefined.ts";
@@ -20,6 +20,10 @@ export const httpOptionsSchema = v.object({
   responseHeaders: v.exactOptional(v.array(v.object({ name: shortText, value: v.string() }))),
   /** Only these prefixes need the password. A node that drops the field protects all paths. */
   basicAuthPaths: v.exactOptional(strings),
+  /** The addresses and CIDR prefixes that may connect. This field also applies to plain TCP. */
+  allow: v.exactOptional(strings),
+  /** `allow` applies only to these path prefixes. */
+  allowPaths: v.exactOptional(strings),
 });
 export type HttpOptions = Decoded<typeof httpOptionsSchema>;
 
@@ -40,11 +44,14 @@ const RESERVED_HEADERS: ReadonlySet<string> = new Set([
 export function parseHttpOptions(labels: Labels): Result<HttpOptions, string> {
   const headers = parseResponseHeaders(labels);
   if (!headers.ok) return headers;
+  const allowed = readIngressLabel(labels, "skein.lb.allow");
   const http = omitUndefined({
     stripPrefix: labels["skein.http.strip-prefix"] === "true" || undefined,
     basicAuth: labels["skein.http.basic-auth"],
     responseHeaders: headers.value,
     basicAuthPaths: readIngressLabel(labels, "skein.http.basic-auth.paths"),
+    allow: allowed?.addresses,
+    allowPaths: allowed?.paths,
   } as const);
   const path = labels["skein.http.path"];
   if (http.stripPrefix && path === undefined) {
@@ -55,11 +62,33 @@ export function parseHttpOptions(labels: Labels): Result<HttpOptions, string> {
       "label skein.http.basic-auth.paths needs a secret in the label skein.http.basic-auth",
     );
   }
-  const outside = findPathOutside(http.basicAuthPaths ?? [], path);
-  if (outside === undefined) return ok(http);
-  return fail(
-    `label skein.http.basic-auth.paths has ${outside}, which is not below skein.http.path. ` +
-      `Write the path as clients send it, beginning with ${path}`,
+  if (http.allowPaths && labels["skein.protocol"] === "tcp") {
+    return fail(
+      "label skein.lb.allow has paths, but skein.protocol is tcp, which has none. " +
+        "List only addresses, or remove skein.protocol",
+    );
+  }
+  const outside =
+    describePathOutside("skein.http.basic-auth.paths", http.basicAuthPaths, path) ??
+    describePathOutside("skein.lb.allow", http.allowPaths, path);
+  return outside === undefined ? ok(http) : fail(outside);
+}
+
+/** False if the options also hold on a connection that Skein does not read. */
+export function needsHttp(http: HttpOptions): boolean {
+  return Object.keys(http).some((field) => field !== "allow");
+}
+
+function describePathOutside(
+  label: string,
+  paths: readonly string[] | undefined,
+  path: string | undefined,
+): string | undefined {
+  const outside = findPathOutside(paths ?? [], path);
+  if (outside === undefined) return undefined;
+  return (
+    `label ${label} has ${outside}, which is not below skein.http.path. ` +
+    `Write the path as clients send it, beginning with ${path}`
   );
 }
 

@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { omitUndefined } from "../omit-undefined.ts";
 import { fail, ok, type Result } from "../result.ts";
 import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
-import { httpOptionsSchema, parseHttpOptions } from "./http-labels.ts";
+import { httpOptionsSchema, needsHttp, parseHttpOptions } from "./http-labels.ts";
 import {
   ACCESS_LOG_FORMATS,
   BALANCING_POLICIES,
@@ -69,15 +69,15 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
   }
   const http = parseHttpOptions(labels);
   if (!http.ok) return http;
-  const options = readOptions(labels);
   const hasHttpOptions = Object.keys(http.value).length > 0;
+  const options = { ...readOptions(labels), ...(hasHttpOptions && { http: http.value }) };
   const isRouted = (options.host ?? options.path) !== undefined;
-  if (!hasHttpOptions && !isRouted && !options.bufferBodyBytes) return ok(options);
+  if (!needsHttp(http.value) && !isRouted && !options.bufferBodyBytes) return ok(options);
   if (options.protocol === "tcp") {
     return fail("label skein.protocol is tcp, but the labels below skein.http need http");
   }
   // The port speaks only HTTP: with `auto`, other bytes would pass these options by.
-  return ok({ ...options, protocol: "http", ...(hasHttpOptions && { http: http.value }) });
+  return ok({ ...options, protocol: "http" });
 }
 
 function readOptions(labels: Labels): IngressOptions {

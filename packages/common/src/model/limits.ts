@@ -12,6 +12,8 @@ export const SERVICE_RESPONSE_HEADERS_MAX = 32;
 export const RESPONSE_HEADER_VALUE_BYTES_MAX = 4 * 1024;
 /** Path prefixes for which one service asks for a password. Each request is compared with all. */
 export const PASSWORD_PATHS_MAX = 32;
+/** Addresses and prefixes in one service's allow list. Each client is compared with all. */
+export const ALLOWED_ADDRESSES_MAX = 500;
 /** Domains of one service (label `skein.domain`). Each has a certificate of its own. */
 export const SERVICE_DOMAINS_MAX = 20;
 /** Certificates of one service (label `skein.tls`); one can name a hundred hosts. */

@@ -1,4 +1,4 @@
-/** The label that limits a password to some paths. The worker matches them in path-guard.ts. */
+/** The paths that a password or an allow list is for. The worker matches them in path-guard.ts. */
 
 import { fail, ok, type Result } from "../result.ts";
 import { PASSWORD_PATHS_MAX } from "./limits.ts";

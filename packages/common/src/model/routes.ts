@@ -137,6 +137,8 @@ export const serviceRouteSchema = v.object({
   hostMode: v.exactOptional(v.literal(true)),
   /** The row holds only the ports of this service, whose own row has the tasks (split-route.ts). */
   portsOf: v.exactOptional(id<ServiceId>()),
+  /** In place of `portsOf`, for a service with an allow list. */
+  allowListOf: v.exactOptional(id<ServiceId>()),
 });
 export type ServiceRoute = Decoded<typeof serviceRouteSchema>;
 export type RouteBackend = Decoded<typeof backendSchema>;

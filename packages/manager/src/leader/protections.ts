@@ -3,6 +3,8 @@
  * result is the same for every client, and for the changes that the cluster makes by itself.
  */
 
+import { containsIpRange } from "@skein/common/ip-ranges";
+import { toIpRanges } from "@skein/common/model/allow-list";
 import { findLabelRow, isLabelOn, readLabel } from "@skein/common/model/labels/read";
 import type { ProtectionLabel } from "@skein/common/model/labels/table";
 import { formatAddressedPort, listOpenedPorts } from "@skein/common/model/port-address";
@@ -29,6 +31,7 @@ type FindEnd = (
 const ENDS: Readonly<Record<ProtectionLabel, FindEnd>> = {
   "skein.http.basic-auth": onRemoval("skein.http.basic-auth", "requests need no password"),
   "skein.http.basic-auth.paths": findOpenedPaths,
+  "skein.lb.allow": findWidenedAllowList,
   "skein.tls": onRemoval("skein.tls", "its certificates are not used, and only domains have TLS"),
   "skein.domain": onLoss(({ domain }) => domain?.hosts ?? [], "it serves no HTTPS for"),
   "skein.placement.ports": (before, after) => {
@@ -111,8 +114,28 @@ function findOpenedPaths(before: ServiceSpec, after: ServiceSpec): string | fals
   const [old = ["/"], paths = ["/"]] = [before, after].map(({ labels }) =>
     readLabel(labels, "skein.http.basic-auth.paths"),
   );
+  const isOpened = !coversPaths(paths, old);
+  return isOpened && `a password is needed only for ${paths.join()}, instead of ${old.join()}`;
+}
+
+function findWidenedAllowList(before: ServiceSpec, after: ServiceSpec): string | undefined {
+  const [old, list] = [before, after].map(({ labels }) => readLabel(labels, "skein.lb.allow"));
+  if (old === undefined) return undefined;
+  if (list === undefined) return "every address is admitted";
+
+  const [oldPaths = ["/"], paths = ["/"]] = [old.paths, list.paths];
+  if (!coversPaths(paths, oldPaths)) {
+    return `the list applies only to ${paths.join()}, instead of ${oldPaths.join()}`;
+  }
+  const admitted = toIpRanges(old.addresses);
+  const added = list.addresses.filter((entry) =>
+    toIpRanges([entry]).some((range) => !admitted.some((outer) => containsIpRange(outer, range))),
+  );
+  return describeLoss("the list also admits", added);
+}
+
+function coversPaths(paths: readonly string[], others: readonly string[]): boolean {
   // `/admin*` covers `/admin`, but `/admin` does not cover `/admin*`.
   const stems = paths.map((path) => (/[*/]$/.test(path) ? path.replace("*", "") : `${path}/`));
-  const isOpened = old.some((path) => !stems.some((stem) => `${path}/`.startsWith(stem)));
-  return isOpened && `a password is needed only for ${paths.join()}, instead of ${old.join()}`;
+  return others.every((path) => stems.some((stem) => `${path}/`.startsWith(stem)));
 }

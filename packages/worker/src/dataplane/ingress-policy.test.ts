@@ -79,6 +79,36 @@ describe("the ingress behind a proxy", () => {
     expect(origin("10.0.0.1", [`${FOR}192.0.2.1`], { isTls: false })).to.equal("10.0.0.1 http");
   });
 
+  it("knows no client where a proxy or the launcher's relay names none", () => {
+    const { policy } = create({ trustedProxies });
+    const isUnknown = (address: string, named: string | undefined, more = {}): boolean => {
+      const parsed = parseRequestHeadText(`GET / HTTP/1.0\r\n${named ? `${FOR}${named}\r\n` : ""}`);
+      const head = named !== undefined && parsed.kind === "head" ? parsed.head : undefined;
+      const server = { address: "192.0.2.200", port: 80, ...more };
+      const found = policy.findOrigin({ server, peer: { address, port: 1 } }, false, head);
+      return found.isClientUnknown === true;
+    };
+    for (const named of [undefined, "", "unknown", "192.0.2.7, x", "x, 10.0.0.9"]) {
+      expect([isUnknown("10.0.0.1", named), isUnknown("192.0.2.1", named)]).to.eql([true, false]);
+    }
+    for (const named of ["192.0.2.7", "x, 192.0.2.7", "10.0.0.9"]) {
+      expect(isUnknown("10.0.0.1", named), named).to.equal(false);
+    }
+
+    const header = { client: { address: "10.0.0.9", port: 1 }, isTls: false };
+    expect(isUnknown("10.0.0.9", undefined, { header })).to.equal(false);
+    expect(isUnknown("10.0.0.1", "192.0.2.7", { header: { isTls: false } })).to.equal(true);
+
+    const handed = { withdrawn: {} };
+    expect([isUnknown("127.0.0.1", "", handed), isUnknown("::1", "", handed)]).to.eql([
+      false,
+      false,
+    ]);
+    expect(isUnknown("192.0.2.1", "", handed)).to.equal(true);
+    expect(isUnknown("10.0.0.1", "192.0.2.7", handed)).to.equal(true);
+    expect(isUnknown("127.0.0.1", "", { ...handed, header, sender: "10.0.0.1" })).to.equal(true);
+  });
+
   it("expects a PROXY header from trusted addresses, on chosen ports in ingress mode", () => {
     const expects = (ports: number[], address: string, route = ROUTE): boolean => {
       const { policy } = create({ trustedProxies, proxyProtocolPorts: ports }, { routes: [route] });

@@ -62,16 +62,28 @@ export class IngressPolicy {
   expectsProxyHeader(port: number, conn: { peer(): ProxyAddress }): boolean {
     if (this.#trusted === undefined || !expectsProxyHeader(this.#settings, port)) return false;
     if (this.#hostModePorts.includes(port)) return false;
-    return isInIpRanges(this.#trusted, parseIpAddress(conn.peer().address));
+    return this.isTrusted(conn.peer());
   }
 
-  findOrigin({ server, peer }: ConnectionEnds, isTls: boolean, head: RequestHead): RequestOrigin {
-    if (this.#trusted === undefined) return { client: peer, isHttps: isTls };
+  isTrusted({ address }: ProxyAddress): boolean {
+    return this.#trusted !== undefined && isInIpRanges(this.#trusted, parseIpAddress(address));
+  }
+
+  /** A connection that Skein does not read has no `head`. */
+  findOrigin(ends: ConnectionEnds, isTls: boolean, head?: RequestHead): RequestOrigin {
+    const origin = this.#followProxies(ends, isTls, head);
+    return isRelayedByLauncher(ends) ? { ...origin, isClientUnknown: true } : origin;
+  }
+
+  #followProxies(ends: ConnectionEnds, isTls: boolean, head?: RequestHead): RequestOrigin {
+    const { server, peer: client } = ends;
+    if (this.#trusted === undefined) return { client, isHttps: isTls };
     const { header } = server;
-    const direct = { client: peer, isHttps: isTls || header?.isTls === true };
+    const direct = { client, isHttps: isTls || header?.isTls === true };
     // A proxy that cannot name its client still relays that client's headers.
-    if (header !== undefined && header.client === undefined) return direct;
-    return findRequestOrigin(this.#trusted, direct, head);
+    if (header !== undefined && header.client === undefined)
+      return { ...direct, isClientUnknown: true };
+    return findRequestOrigin(this.#trusted, direct, head, header !== undefined);
   }
 
   isHealthCheck({ target }: Pick<RequestHead, "target">): boolean {
@@ -115,4 +127,14 @@ export class IngressPolicy {
     this.#logged.add(key);
     this.#log.write(level, message, fields);
   }
+}
+
+/**
+ * A launcher's sockets are on loopback. So any other address is one of `skein up --listen`, which
+ * relays every client from there, with whatever headers that client has written.
+ */
+function isRelayedByLauncher({ server, peer }: ConnectionEnds): boolean {
+  if (server.withdrawn === undefined) return false;
+  const address = server.sender ?? peer.address;
+  return !address.startsWith("127.") && address !== "::1";
 }

@@ -31,6 +31,8 @@ export interface ProxyHeader {
 /** The address and port that a client connected to, and the header that it began with. */
 export interface ServerAddress extends ProxyAddress {
   readonly header?: ProxyHeader;
+  /** The address that `header` came from. */
+  readonly sender?: string;
   /** When a launcher took the socket back. Its clients should connect again. */
   readonly withdrawn?: { readonly at?: number };
 }

@@ -47,6 +47,7 @@ function listWorkerCapabilities(config: NodeConfig, restartsLocally: boolean): r
     "internal-networks": HAS_PROCFS && !usesSharedLoopback(config),
     confinement: HAS_PROCFS && !usesSharedLoopback(config),
     "project-mounts": true,
+    "allow-lists": true,
     "local-files": config.local,
     "local-restarts": restartsLocally && !config.local,
     "live-restore": findOwnInstallation() !== undefined,

@@ -16,7 +16,8 @@ const NAME_LENGTH_MAX = 64;
  */
 const REFUSED_NAMES: Partial<Record<LabelPlace, RegExp>> = {
   service: /^skein\.((update|placement|snapshot)\b|schedule|singleton|lb\.|http\.)/,
-  container: /^skein\.(singleton|http\.((basic-auth|redirect|strip-prefix)$|response-header\.))/,
+  container:
+    /^skein\.(singleton|lb\.allow$|http\.((basic-auth|redirect|strip-prefix)$|response-header\.))/,
   cluster: /^skein\.(acme|ingress)\./,
 };
 

@@ -2,6 +2,7 @@
  * The ingress's rows in the table of labels. `apply` reads them, so what a released row accepts is
  * frozen. A new label below `skein.http` or `skein.lb` belongs here, and needs a feature.
  */
+import { parseAllowList } from "../allow-list.ts";
 import { parsePasswordPaths } from "../password-paths.ts";
 import { parseRedirectLabel } from "../redirect.ts";
 import { type LabelRow, type Labels, readRowValue, type ValueOrDefault } from "./row.ts";
@@ -43,6 +44,13 @@ export const INGRESS_LABELS = {
   },
   "skein.lb.slow-start": { on: "service", ...INGRESS_DURATION, default: "0s" },
   "skein.lb.proxy-protocol": { on: "service", parse: oneOf("v2") },
+  "skein.lb.allow": {
+    on: "service",
+    parse: parseAllowList,
+    needs: "allowLists",
+    restricts: "allow",
+    protects: "allow list",
+  },
   "skein.http.host": {
     on: "service",
     parse: matching(

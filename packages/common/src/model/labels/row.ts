@@ -43,6 +43,7 @@ export interface LabelRow {
   /** A protection never ends without a warning, and a stack deployment keeps it. */
   readonly protects?:
     | "password"
+    | "allow list"
     | "TLS"
     | "loopback ports"
     | "singleton"

@@ -46,6 +46,21 @@ describe("the warnings about a protected path that is open", () => {
     expect(listProblems(SITE, admin("host=*.example path=/admin"))).to.include("of shop.example");
   });
 
+  it("cover an allow list, for which a password is no substitute", () => {
+    const allow = (spec: ServiceSpec, list: string) => ({
+      ...spec,
+      labels: { ...spec.labels, "skein.lb.allow": list },
+    });
+    const own = allow(service("admin", "path=/admin"), "10.0.0.0/8");
+    const site = service("site", "host=shop.example basic-auth=staff");
+    expect(listOpenPathWarnings(own, [site, own])).to.deep.equal([
+      "the allow list of service admin does not cover /admin on port 8080 of shop.example: " +
+        "the rule of service site takes these requests. " +
+        "Set skein.lb.allow on service site, with /admin among its paths.",
+    ]);
+    expect(listProblems(allow(SITE, "/admin=10.0.0.0/8"), own)).to.equal("");
+  });
+
   it("name a site's domain, host or port that the protected service lacks", () => {
     const own = admin("domain=a.example path=/admin", []);
     expect(listProblems(service("site", "domain=a.example,b.example", []), own)).to.equal(

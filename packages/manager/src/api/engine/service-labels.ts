@@ -38,8 +38,9 @@ export function findIngressBypass({ labels, ports, task }: ServiceSpec): string 
   }
   const open = ports.find(({ protocol }) => protocol !== "tcp");
   if (open === undefined || restricting === undefined) return undefined;
+  const fit = restricting === "skein.lb.allow" ? "TCP ports" : "TCP ports that speak HTTP";
   return (
     `label ${restricting} cannot protect port ${open.targetPort}/${open.protocol}\n` +
-    "Publish only TCP ports that speak HTTP."
+    `Publish only ${fit}.`
   );
 }

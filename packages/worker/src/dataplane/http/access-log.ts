@@ -14,6 +14,7 @@ export interface AccessLogRecord {
   readonly client: string;
   /** Set if the request has passed basic authentication. */
   readonly user?: string | undefined;
+  /** Empty for a connection that was refused without being read. Its target is the port. */
   readonly method: string;
   readonly target: string;
   readonly minor: number;
@@ -29,6 +30,8 @@ export interface AccessLogRecord {
   readonly durationMs: number;
   /** How many further tasks were tried after the first. */
   readonly retries: number;
+  /** Why the allow list has kept the client out. */
+  readonly refused?: string | undefined;
 }
 
 /**
@@ -45,7 +48,8 @@ export function indexServiceIds(table: readonly ServiceRoute[]): ReadonlyMap<str
 
 export function formatCombinedLogLine(record: AccessLogRecord): string {
   const { client, method, target, status, bytes, fields } = record;
-  const request = `${escapeText(method)} ${escapeText(clip(target))} ${formatProtocol(record)}`;
+  const verb = escapeText(method || "-");
+  const request = `${verb} ${escapeText(clip(target))} ${formatProtocol(record)}`;
   const referer = escapeText(findField(fields, "referer"));
   const agent = escapeText(findField(fields, "user-agent"));
   const upstream = record.task === "" ? "-" : record.task;
@@ -54,7 +58,8 @@ export function formatCombinedLogLine(record: AccessLogRecord): string {
   const user = record.user === undefined ? "-" : escapeText(record.user).replaceAll(" ", "\\x20");
   const time = ncsaTime(record.at);
   const head = `${client || "-"} - ${user} [${time}] "${request}" ${status} ${bytes}`;
-  return `${head} "${referer}" "${agent}" ${upstream} ${duration}ms\n`;
+  const refused = record.refused === undefined ? "" : ` ${record.refused}`;
+  return `${head} "${referer}" "${agent}" ${upstream} ${duration}ms${refused}\n`;
 }
 
 export function formatJsonLogLine(record: AccessLogRecord): string {
@@ -72,7 +77,8 @@ export function formatJsonLogLine(record: AccessLogRecord): string {
   return `${JSON.stringify(line)}\n`;
 }
 
-function formatProtocol({ minor, isHttp2 }: AccessLogRecord): string {
+function formatProtocol({ method, minor, isHttp2 }: AccessLogRecord): string {
+  if (method === "") return "TCP";
   return isHttp2 === true ? "HTTP/2.0" : `HTTP/1.${minor}`;
 }
 

@@ -127,6 +127,7 @@ const REASONS: Readonly<Record<number, string>> = {
   308: "Permanent Redirect",
   400: "Bad Request",
   401: "Unauthorized",
+  403: "Forbidden",
   404: "Not Found",
   408: "Request Timeout",
   413: "Content Too Large",
@@ -158,6 +159,8 @@ export interface OwnResponse {
   readonly fields: string;
   readonly body: string;
   readonly advice?: Advice;
+  /** Why the client is kept out, for the access log. */
+  readonly refused?: string;
 }
 
 export function describeStatus(status: number): string {

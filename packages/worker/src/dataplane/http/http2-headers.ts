@@ -137,8 +137,8 @@ export function copyHeaders(raw: readonly string[]): Http2Headers {
   return groupFields(toPairs(raw));
 }
 
-/** UNAUTHENTICATED and UNIMPLEMENTED, by HTTP status. */
-const GRPC_STATUSES: Readonly<Record<number, string>> = { 401: "16", 404: "12" };
+/** UNAUTHENTICATED, PERMISSION_DENIED and UNIMPLEMENTED, by HTTP status. */
+const GRPC_STATUSES: Readonly<Record<number, string>> = { 401: "16", 403: "7", 404: "12" };
 const GRPC_UNAVAILABLE = "14";
 
 /** gRPC reports errors with status 200, in a response that has only trailers. */

@@ -1,10 +1,10 @@
 /**
- * Routing compares a path as it was sent, but servers decode and normalize it. So a request needs
- * a password if any common server could read its path as a protected one. Two services may run the
- * same program, so `//admin` must not reach it through the one without authentication either.
+ * Routing compares a path as it was sent, but servers decode and normalize it. So a request is
+ * checked if any common server could read its path as a protected one. Two services may run the
+ * same program, so `//admin` must not reach it through the one without that check either.
  */
 
-import { listRestrictions, restrictsAccess } from "@skein/common/model/access";
+import { getRestrictedPaths, listRestrictions, restrictsAccess } from "@skein/common/model/access";
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import {
@@ -35,7 +35,7 @@ export class PathGuard {
         options: { ...options, ...(options.path && { path: normalizePath(options.path) }) },
       }));
     this.#hosts = rules.flatMap(({ options: { path, ...options } }) =>
-      restrictsAccess(options.http) && (path ?? options.http?.basicAuthPaths) ? { options } : [],
+      restrictsAccess(options.http) && (path || hasPaths(options.http)) ? { options } : [],
     );
   }
 
@@ -45,9 +45,12 @@ export class PathGuard {
       .toLowerCase()
       .replace(/\.{1,16}$/, "");
     const readings = listReadings(request.target);
-    const checked = describeChecks(matched.options.http, readings);
-    const isOther = (rule: Rule | undefined): boolean =>
-      (describeChecks(rule?.options.http, readings) ?? checked) !== checked;
+    const { http } = matched.options;
+    const isOther = (rule: Rule | undefined): boolean => {
+      if (rule?.options.http === http) return false;
+      const checks = describeChecks(rule?.options.http, readings);
+      return checks !== undefined && checks !== describeChecks(http, readings);
+    };
     if (readings === undefined) {
       if (matchRoutingRule(this.#hosts.filter(isOther), { host, target: "" })) return true;
     }
@@ -64,29 +67,31 @@ function rankOpenness({ options: { http } }: Rule): number {
   return describeChecks(http, unlistedPath) === undefined ? 1 : 0;
 }
 
-/** True if any restriction applies to the target. */
-export function isRestrictedTarget(http: HttpOptions | undefined, target: string): boolean {
-  return describeChecks(http, listReadings(target)) !== undefined;
+function hasPaths(http: HttpOptions | undefined): boolean {
+  return listRestrictions(http).some((restriction) => getRestrictedPaths(http, restriction));
+}
+
+/** True if a server could read the target as one of `paths`. Without them, every target is. */
+export function isOnPaths(paths: readonly string[] | undefined, target: string): boolean {
+  return paths === undefined || isListed(paths, listReadings(target));
 }
 
 export function needsPassword(http: HttpOptions | undefined, target: string): boolean {
-  return (
-    http?.basicAuth !== undefined && isListed(http, http.basicAuthPaths && listReadings(target))
-  );
+  return http?.basicAuth !== undefined && isOnPaths(http.basicAuthPaths, target);
 }
 
-/** The restrictions that apply, as a text to compare. Only a password can be for some paths. */
+/** The restrictions that apply, as a text to compare. */
 function describeChecks(http: HttpOptions | undefined, readings: Readings): string | undefined {
   if (http === undefined) return undefined;
   const checks = listRestrictions(http)
-    .filter((restriction) => restriction !== "basicAuth" || isListed(http, readings))
+    .filter((restriction) => isListed(getRestrictedPaths(http, restriction), readings))
     .map((restriction) => [restriction, http[restriction]]);
   return checks.length === 0 ? undefined : JSON.stringify(checks);
 }
 
-function isListed({ basicAuthPaths }: HttpOptions, readings: Readings): boolean {
-  if (basicAuthPaths === undefined || readings === undefined) return true;
-  return basicAuthPaths.some((prefix) => covers(prefix, readings));
+function isListed(paths: readonly string[] | undefined, readings: Readings): boolean {
+  if (paths === undefined || readings === undefined) return true;
+  return paths.some((prefix) => covers(prefix, readings));
 }
 
 /** `/admin` covers `/admin/x` and `/admin.json`. Only `/admin*` covers `/admins`. */

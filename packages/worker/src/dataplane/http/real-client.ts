@@ -22,20 +22,30 @@ export interface RequestOrigin {
   readonly client: ProxyAddress;
   /** The client used TLS, to this node or to a trusted proxy. */
   readonly isHttps: boolean;
+  /** `client` is only a proxy or relay, which has not named its own client. */
+  readonly isClientUnknown?: boolean;
 }
 
-/** `direct` describes the other end of the connection. */
+/**
+ * `direct` describes the other end of the connection, or with `isNamed` the client in its PROXY
+ * header. A connection that Skein does not read has no `head`.
+ */
 export function findRequestOrigin(
   trusted: readonly IpRange[],
   direct: RequestOrigin,
-  head: RequestHead,
+  head: RequestHead | undefined,
+  isNamed: boolean,
 ): RequestOrigin {
   let { client } = direct;
   if (!isInIpRanges(trusted, parseIpAddress(client.address))) return direct;
+  let isClientUnknown = !isNamed;
+  if (head === undefined) return { client, isHttps: direct.isHttps, isClientUnknown };
+
   let proxies = 1;
   for (const entry of listEntries(head, "x-forwarded-for").toReversed()) {
     const [, bracketed, ipv4, port = "0"] = WITH_PORT.exec(entry) ?? [];
     const address = parseIpAddress(bracketed ?? ipv4 ?? entry);
+    isClientUnknown = address === undefined;
     if (address === undefined) break;
     client = { address: formatIpAddress(address), port: Number(port) % 65_536 };
     if (!isInIpRanges(trusted, address)) break; // F1
@@ -46,9 +56,10 @@ export function findRequestOrigin(
   // A balancer behind Cloudflare replaces X-Forwarded-Proto. A single proxy may be any other, which
   // passes on a client's CF-Visitor.
   if ((proxies > 1 || scheme === undefined) && isCloudflareHttps(head)) {
-    return { client, isHttps: true };
+    return { client, isHttps: true, isClientUnknown };
   }
-  return { client, isHttps: scheme === undefined ? direct.isHttps : isSecureScheme(scheme) };
+  const isHttps = scheme === undefined ? direct.isHttps : isSecureScheme(scheme);
+  return { client, isHttps, isClientUnknown };
 }
 const WITH_PORT = /^(?:\[(.*)\]|([\d.]+))(?::(\d{1,5}))?$/;
 

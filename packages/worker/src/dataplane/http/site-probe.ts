@@ -8,7 +8,7 @@ import { encodeProxyHeader } from "../proxy-header.ts";
 import type { EntryEvidence } from "./entry-evidence.ts";
 import { parseRequestHeadText, type ResponseHead } from "./http-head.ts";
 import { formatUpstreamRequest } from "./http-rewrite.ts";
-import { isRestrictedTarget, PathGuard } from "./path-guard.ts";
+import { needsPassword, PathGuard } from "./path-guard.ts";
 import { type ServedPages, toRefusal } from "./served-pages.ts";
 
 /** A host as a service states it. It has no character that could end a header. */
@@ -158,7 +158,8 @@ function isForwarded(
 ): boolean {
   const { protocol, http } = options;
   if (protocol === "tcp" || redirectTo !== undefined) return false;
-  if (isRestrictedTarget(http, target)) return false;
+  // An allow list stops no probe: it is for clients, and a task expects nothing of it.
+  if (needsPassword(http, target)) return false;
   return task.targetPorts.includes(targetPort);
 }
 

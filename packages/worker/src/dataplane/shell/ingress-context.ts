@@ -62,7 +62,7 @@ export interface IngressClient extends ArraySetMember {
   tick(now: number): void;
   /** True while bytes wait for the client, or a buffered request or sized response is open. */
   isSending?(): boolean;
-  /** True if its bytes pass unread to a service that now requires authentication. */
+  /** True if its bytes still pass to or from a service that would now refuse them. */
   isUnchecked?(): boolean;
   shut(): void;
 }

@@ -145,6 +145,7 @@ export class Ingress {
       [...plan.services].some(([name, { http }]) => mayRestrictMore(http, before.get(name)?.http))
     ) {
       for (const client of this.#clients) if (client.isUnchecked?.() === true) client.shut();
+      for (const requester of this.#requesters.values()) requester.endIfRefused?.();
     }
     this.#bySource = [...plan.services.values()].some(({ policy }) => policy === "source-hash");
     this.#pool.retain(plan.tasks);
@@ -334,7 +335,7 @@ export class Ingress {
     if (!this.policy.expectsProxyHeader(server.port, conn))
       return this.#secure(server, conn, EMPTY);
     new ProxyHeaderReader(this.#context, conn, (header, early) =>
-      this.#secure({ header, ...server }, conn, early),
+      this.#secure({ header, sender: conn.peer().address, ...server }, conn, early),
     );
   }
 

@@ -5,8 +5,12 @@
  * first. The protocol stays undecided until one side sends data.
  */
 
+import { restrictsAccess } from "@skein/common/model/access";
 import { HTTP_HEAD_FREE_BYTES, SPLICE_QUEUE_BYTES_MAX, WITHDRAWN_IDLE_MS } from "../../limits.ts";
+import { findAddressRefusal } from "../allowed-clients.ts";
 import { looksLikeHttp } from "../http/http-head.ts";
+import type { OwnResponse } from "../http/http-rewrite.ts";
+import type { RequestOrigin } from "../http/real-client.ts";
 import { encodeProxyHeader, type ProxyAddress, type ServerAddress } from "../proxy-header.ts";
 import { AdmissionTicket } from "./buffer-admission.ts";
 import { HttpConnection } from "./http/http-connection.ts";
@@ -73,7 +77,7 @@ export class TcpConnection implements BackendRequester, IngressClient {
       closed: () => this.#onClosed(),
     });
     if (to.sniffs) {
-      this.#sniffTimer = setTimeout(() => this.#requestBackend(), SNIFF_MS);
+      this.#sniffTimer = setTimeout(() => this.#onSilence(), SNIFF_MS);
       conn.resume();
     }
     if (to.early.length > 0) this.#onData(to.early);
@@ -133,7 +137,8 @@ export class TcpConnection implements BackendRequester, IngressClient {
   }
 
   isUnchecked(): boolean {
-    return !mayReachTask(this.#context.options(this.#service), undefined);
+    const options = this.#context.options(this.#service);
+    return restrictsAccess(options.http) && !mayReachTask(options, { origin: this.#findOrigin() });
   }
 
   shut(): void {
@@ -146,9 +151,57 @@ export class TcpConnection implements BackendRequester, IngressClient {
     return this.server.header?.client ?? this.#conn.peer();
   }
 
+  #findOrigin(): RequestOrigin {
+    return this.#context.policy.findOrigin({ server: this.server, peer: this.#peer() }, false);
+  }
+
+  /** Undefined if the port's allow list lets the connection pass unread. */
+  #findRefusal(): { service: string; refusal: OwnResponse } | undefined {
+    const { gate, admission } = this.#context;
+    if (!gate.covers(this.server.port)) return undefined;
+    const route = admission.deps.findRoute(this.server.port, undefined);
+    if (route === undefined) return undefined;
+    const refusal = findAddressRefusal(route.options.http, this.#findOrigin(), undefined);
+    return refusal && { service: route.serviceName, refusal };
+  }
+
+  /** A client that may not pass unread can still send HTTP, for the health path or for a 403. */
+  #onSilence(): void {
+    if (this.#findRefusal() === undefined) return this.#requestBackend();
+    // A proxy opens connections ahead of its requests, and names the client in each request.
+    if (this.#context.policy.isTrusted(this.#peer())) return this.#becomeHttp();
+    this.#sniffTimer = setTimeout(() => this.#becomeTcp(), SNIFF_PAUSE_MS);
+  }
+
+  #refuse(service: string, refusal: OwnResponse): void {
+    this.#context.policy.logAdvice(refusal, service);
+    this.#context.finished({
+      at: Date.now(),
+      client: this.#peer().address,
+      method: "",
+      target: `:${this.server.port}`,
+      minor: 0,
+      host: "",
+      fields: [],
+      status: refusal.status,
+      bytes: 0,
+      service,
+      task: "",
+      durationMs: 0,
+      retries: 0,
+      refused: refusal.refused,
+    });
+    this.#conn.listen(IGNORE_EVENTS);
+    this.#release();
+    this.#conn.reset();
+  }
+
   #requestBackend(): void {
     if (this.#ticket !== undefined) return;
     clearTimeout(this.#sniffTimer);
+    const refused = this.#findRefusal();
+    if (refused !== undefined) return this.#refuse(refused.service, refused.refusal);
+
     const request = { kind: "asked", id: this.#id, publishedPort: this.server.port } as const;
     const { admission, choosesBySource } = this.#context;
     this.#ticket = new AdmissionTicket(admission, {

@@ -43,6 +43,8 @@ export type RejectEffect = Extract<ConnectionEffect, { kind: "reject" }>;
 export interface BackendRequester {
   /** The service of a request that began by `since` (`performance.now`) and has no response. */
   findAwaitedService?(since: number): string | undefined;
+  /** An allow list has changed. Only for a requester that is no `IngressClient` itself. */
+  endIfRefused?(): void;
   connect(connect: ConnectEffect): void;
   abort(attempt: number): void;
   pipe(attempt: number): void;

@@ -7,6 +7,7 @@
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
+import { findAddressRefusal } from "../../allowed-clients.ts";
 import type { RequestHead } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -76,6 +77,7 @@ export class GrpcCall implements BackendRequester {
   #isRequestComplete = false;
   #trailers: readonly string[] | undefined;
   #status = 0;
+  #refused: string | undefined;
   #retries = 0;
   #bytesIn = 0;
   #bytesOut = 0;
@@ -115,7 +117,7 @@ export class GrpcCall implements BackendRequester {
     if (location !== undefined) return this.#fail(404, `this host redirects to ${location}`);
     const { gate } = this.#context;
     if (!gate.covers(server.port)) return this.#requestBackend();
-    const request = { port: server.port, head, client: this.#origin.client.address };
+    const request = { port: server.port, head, origin: this.#origin };
     gate.admit(request, (admission) => this.#admit(admission));
   }
 
@@ -126,6 +128,12 @@ export class GrpcCall implements BackendRequester {
   /** A stream that has a task may rightly be silent. */
   findAwaitedService(since: number): string | undefined {
     return this.#startedAt <= since && this.#task === undefined ? this.#service : undefined;
+  }
+
+  endIfRefused(): void {
+    const { http } = this.#context.options(this.#service);
+    const refusal = findAddressRefusal(http, this.#origin, this.#request.head.target);
+    if (refusal !== undefined) this.#respond(refusal);
   }
 
   shed(): void {
@@ -207,7 +215,8 @@ export class GrpcCall implements BackendRequester {
     if (task.session.closed || task.session.destroyed) return this.#retry();
     const { head, peer } = this.#request;
     const options = this.#context.options(this.#service);
-    if (!mayReachTask(options, this.#admitted)) return this.#fail(503, NOT_ADMITTED);
+    const visit = { origin: this.#origin, head, admitted: this.#admitted };
+    if (!mayReachTask(options, visit)) return this.#fail(503, NOT_ADMITTED);
     const forwarding = describeForwarding(this.#origin, peer, options.trustForwarded);
     const headers = buildGrpcRequest(this.#admitted?.head ?? head, forwarding);
     let upstream: ClientHttp2Stream;
@@ -344,6 +353,7 @@ export class GrpcCall implements BackendRequester {
     }
     this.#context.policy.logAdvice(response, this.#service);
     this.#status = status;
+    this.#refused = response.refused;
     this.#finish();
   }
 
@@ -396,6 +406,7 @@ export class GrpcCall implements BackendRequester {
       task,
       durationMs,
       retries: this.#retries,
+      refused: this.#refused,
     });
   }
 }

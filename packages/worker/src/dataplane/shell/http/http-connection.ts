@@ -2,6 +2,7 @@
 
 import { getLabelDefault } from "@skein/common/model/labels/read";
 import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../../limits.ts";
+import { findAddressRefusal } from "../../allowed-clients.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -52,6 +53,8 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   /** The connection to the task after an upgrade. */
   #tunnel: Conn | undefined;
   #service = "";
+  /** Why the request that is logged next was refused. */
+  #refused: string | undefined;
   #reportedIn = 0;
   #reportedOut = 0;
   #loggedOut = 0;
@@ -122,6 +125,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const headers = this.context.options(exchange?.service ?? "").http?.responseHeaders;
     const head = headers ? setResponseHeaders(own, selectOwnResponseHeaders(headers)) : own;
     if (exchange !== undefined) exchange.headBytes += head.length;
+    this.#refused = response.refused;
     this.conn.writeText(head + body);
     this.done(!close);
   }
@@ -193,8 +197,12 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   }
 
   isUnchecked(): boolean {
-    const options = this.context.options(this.#service);
-    return this.#tunnel !== undefined && !mayReachTask(options, this.#exchange?.admitted);
+    const exchange = this.#exchange;
+    if (exchange === undefined) return false;
+    const options = this.context.options(exchange.service);
+    if (this.#tunnel !== undefined) return !mayReachTask(options, exchange);
+    // A response may never end, as an event stream does.
+    return findAddressRefusal(options.http, exchange.origin, exchange.head.target) !== undefined;
   }
 
   drained(): void {
@@ -358,7 +366,9 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
       task,
       durationMs,
       retries,
+      refused: this.#refused,
     });
+    this.#refused = undefined;
   }
 }
 

@@ -122,7 +122,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const own = context.answer(server.port, this.head, this.origin);
     if (own !== undefined) return this.#admit({ service: own.service, refusal: own });
     if (!context.gate.covers(server.port)) return this.#requestBackend();
-    const request = { port: server.port, head: this.head, client: this.origin.client.address };
+    const request = { port: server.port, head: this.head, origin: this.origin };
     context.gate.admit(request, (admission) => this.#admit(admission));
   }
 
@@ -228,7 +228,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     upstream.conn.listen(this);
     const { peer, context, server } = this.#owner;
     const options = context.options(this.service);
-    if (!mayReachTask(options, this.admitted)) return this.fail(503, NOT_ADMITTED);
+    if (!mayReachTask(options, this)) return this.fail(503, NOT_ADMITTED);
 
     this.watch.accepted(upstream.conn, upstream.connect);
     if (upstream.conn === this.#reused) this.#reused.reuse();

@@ -42,7 +42,10 @@ function createGate() {
     const parsed = parseRequestHeadText(`GET ${target} HTTP/1.1\r\nHost: ${host}\r\n${field}`);
     const head = parsed.kind === "head" ? parsed.head : expect.fail(target);
     const got = await new Promise<Admission>((done) =>
-      gate.admit({ port: 80, head, client: "10.0.0.1" }, done),
+      gate.admit(
+        { port: 80, head, origin: { client: { address: "10.0.0.1", port: 1 }, isHttps: false } },
+        done,
+      ),
     );
     return "refusal" in got ? `${got.refusal.status}` : `${got.service} ${got.head.target}`;
   };

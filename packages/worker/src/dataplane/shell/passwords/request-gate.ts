@@ -1,7 +1,7 @@
 /**
- * Admits the requests of ports on which a service has authentication, a prefix to strip, response
- * headers or a setting for bodies. Whatever is missing or in doubt, a request for a protected path
- * is refused.
+ * Admits the requests of ports on which a service has an allow list, authentication, a prefix to
+ * strip, response headers or a setting for bodies. Whatever is missing or in doubt, a request for a
+ * protected path is refused.
  */
 import type { Log } from "@skein/common/io/log";
 import { listRestrictions, type Restriction, restrictsAccess } from "@skein/common/model/access";
@@ -9,11 +9,13 @@ import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
 import type { HttpOptions } from "@skein/common/model/http-labels";
 import type { IngressOptions } from "@skein/common/model/ingress-options";
 import { matchRoutingRule } from "@skein/common/model/request-rules";
+import { findAddressRefusal } from "../../allowed-clients.ts";
 import { readBasicCredentials } from "../../http/basic-credentials.ts";
 import type { RequestHead } from "../../http/http-head.ts";
 import { buildErrorResponse, describeStatus, type OwnResponse } from "../../http/http-rewrite.ts";
 import { removeIdentity, replaceCredentials, stripPrefix } from "../../http/label-rewrite.ts";
 import { hasDotSegment, needsPassword, PathGuard } from "../../http/path-guard.ts";
+import type { RequestOrigin } from "../../http/real-client.ts";
 import type { PasswordChecker } from "./password-thread.ts";
 import { UserList } from "./user-list.ts";
 
@@ -39,28 +41,34 @@ export type Admission =
 export interface GateRequest {
   readonly port: number;
   readonly head: RequestHead;
-  /** The client's address. */
-  readonly client: string;
+  readonly origin: RequestOrigin;
 }
 
-type AdmissionCheck = (http: HttpOptions | undefined, admitted: AdmittedRequest) => boolean;
+/** A request that is under way, or a connection that Skein does not read. That has no `head`. */
+export interface Visit {
+  readonly origin: RequestOrigin;
+  readonly head?: RequestHead;
+  /** Set if the port's gate has let the request pass. */
+  readonly admitted?: AdmittedRequest | undefined;
+}
+
+type AdmissionCheck = (http: HttpOptions | undefined, visit: Visit) => boolean;
 
 /** Whether a request that was admitted earlier passes the restriction as it is now. */
 const STILL_PASSES: Readonly<Record<Restriction, AdmissionCheck>> = {
-  basicAuth: (http, { user, openTarget }) =>
-    user !== undefined || (openTarget !== undefined && !needsPassword(http, openTarget)),
+  allow: (http, { origin, head }) => findAddressRefusal(http, origin, head?.target) === undefined,
+  basicAuth: (http, { admitted }) => {
+    const { user, openTarget } = admitted ?? {};
+    return user !== undefined || (openTarget !== undefined && !needsPassword(http, openTarget));
+  },
 };
 
 /** False if the service has gained a restriction that the request was not checked against. */
-export function mayReachTask(
-  { http }: IngressOptions,
-  admitted: AdmittedRequest | undefined,
-): boolean {
+export function mayReachTask({ http }: IngressOptions, visit: Visit): boolean {
   if (!restrictsAccess(http)) return true;
-  if (admitted === undefined) return false;
-  return listRestrictions(http).every((restriction) => STILL_PASSES[restriction](http, admitted));
+  return listRestrictions(http).every((restriction) => STILL_PASSES[restriction](http, visit));
 }
-export const NOT_ADMITTED = "the service has just begun to require authentication";
+export const NOT_ADMITTED = "the service has just begun to restrict access";
 
 export class RequestGate {
   readonly #log: Log;
@@ -112,6 +120,8 @@ export class RequestGate {
     const rule = matchRoutingRule(rules, head);
     if (rule === undefined) return done({ service: "", head });
     const { http } = rule.options;
+    const refusal = findAddressRefusal(http, request.origin, head.target);
+    if (refusal !== undefined) return done({ service: rule.serviceName, refusal });
     if (guard?.isAmbiguous(head, rule) || (http?.stripPrefix && hasDotSegment(head.target))) {
       return done({ service: rule.serviceName, refusal: AMBIGUOUS });
     }
@@ -134,7 +144,7 @@ export class RequestGate {
     if (users === undefined) return done({ service, refusal: NO_USERS });
     const credentials = readBasicCredentials(request.head);
     if (credentials === undefined) return done({ service, refusal: buildChallenge(service) });
-    const verified = users.verify(credentials, request.client);
+    const verified = users.verify(credentials, request.origin.client.address);
     if (verified === "match") return done(forward(rule, request.head, credentials.user));
     void verified.then((result) => {
       // The table or the secret may have changed meanwhile.
