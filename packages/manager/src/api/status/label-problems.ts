@@ -1,4 +1,4 @@
-/** Finds stored labels that have no effect, and protected paths that another service leaves open. */
+/** Finds stored labels that have no effect, and protected paths that are open elsewhere. */
 
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { type LabelFault, listLabelFaults } from "@skein/common/model/labels/check";
