@@ -61,6 +61,7 @@ export const RELEASES: readonly Release[] = [
     features: [
       "An update of a node keeps its labels `skein.volume.*`",
       "The history records a partial rollback",
+      "A secret can be a variable, and only upgraded nodes run such a task",
       "A job remembers the times that it has not handled",
       "A deployment fails if it " +
         "[refuses requests](../reference/deployments.md#a-version-that-refuses-requests), " +

@@ -2,6 +2,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
 import type { Labels } from "@skein/common/model/labels/row";
+import { readSecretVariables } from "@skein/common/model/secret-env";
 import { expect } from "chai";
 import { createSelfSigned } from "../support/tls.ts";
 import { until } from "../support/wait.ts";
@@ -206,3 +207,53 @@ for (const [label, { secrets: kind }] of LABEL_ROWS) {
     });
   });
 }
+
+describe("a secret as a variable", () => {
+  useCluster();
+  const LABEL = "skein.secret-env.KEY";
+  const deploy = (key: string, service: object = {}) =>
+    cluster.deploy(
+      {},
+      {
+        service: {
+          secrets: [{ source: "key", target: "k" }],
+          labels: { [LABEL]: "key" },
+          ...service,
+        },
+        secrets: { key },
+      },
+    );
+  const listSecrets = () => {
+    const variables = readSecretVariables(cluster.web.spec.task.process);
+    return (
+      variables.ok && variables.value.flatMap(({ parts }) => parts.map((part) => Object(part).name))
+    );
+  };
+
+  it("follows the stack's secret to new contents, and back", async () => {
+    expect((await accepted(deploy("first"))).text).to.equal("");
+    await accepted(deploy("second"));
+    expect(listSecrets()).to.deep.equal(["app_key-2"]);
+    await accepted(cluster.update({}, {}, { rollback: "previous" }));
+    expect(listSecrets()).to.deep.equal(["app_key"]);
+  });
+
+  it("is refused with a remedy, and without its value", async () => {
+    await accepted(deploy("first"));
+    const { ID, Version } = (await cluster.send("GET /secrets/app_key")).body;
+    const update = { Name: "app_key", Data: toBase64("hunter2\0") };
+    const query = { version: String(Version.Index) };
+    for (const [response, cause] of [
+      [await deploy("hunter2\0"), "NUL byte"],
+      [await deploy("hunter2".repeat(20_000)), "128 KiB"],
+      [await deploy("hunter2", { environment: { KEY: "hunter2" } }), "is set both"],
+      [await deploy("hunter2", { labels: { [LABEL]: "hunter2" } }), "does not have"],
+      [await cluster.send(`POST /secrets/${ID}/update`, update, query), "NUL byte"],
+    ] as const) {
+      expect(`${response.status} ${response.text}`)
+        .to.match(/^400 .*KEY.*\n./s)
+        .and.include(cause)
+        .and.not.include("hunter2");
+    }
+  });
+});

@@ -7,6 +7,7 @@ import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { BoxMachine } from "./support/box-machine.ts";
+import { describeSecretEnv } from "./support/secret-env.ts";
 
 const IS_CGROUP_V1 = fs.existsSync("/sys/fs/cgroup/memory");
 const MIB = 2 ** 20;
@@ -260,5 +261,7 @@ describe("the states of a container", function () {
       await box.ok(`${SERVICE} --name plain --secret key host sleep 600`);
       await box.docker.shows(/^word$/, "exec", "plain.1", "sh", "-c", "cat $SKEIN_SECRETS_DIR/key");
     });
+
+    describeSecretEnv(() => box);
   });
 });

@@ -1,10 +1,12 @@
 /** An ordinary user with subordinate ids runs an image that has several users. */
+import { randomUUID } from "node:crypto";
 import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { NOBODY, needRootless } from "../kernel/rootless.ts";
+import { findTraces } from "../support/find-traces.ts";
 import { makeImage } from "../support/image.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { until } from "../support/wait.ts";
@@ -16,6 +18,7 @@ describe("images of a user with subordinate ids", function () {
   this.timeout(120_000);
   let scratch: string | undefined;
   let cluster: LocalCluster;
+  const token = randomUUID();
 
   const shell = (script: string) => cluster.skein("exec", "db.1", "sh", "-c", script);
 
@@ -33,9 +36,13 @@ describe("images of a user with subordinate ids", function () {
     await cluster.skein("image", "load", archive);
     writeFileSync(join(scratch, "key"), "secret\n");
     await cluster.skein("secret", "create", "key", join(scratch, "key"));
+    writeFileSync(join(scratch, "token"), `${token}\n`);
+    await cluster.skein("secret", "create", "token", join(scratch, "token"));
     await cluster.skein(
       ..."service create --name db --restart-condition none --stop-grace-period 10ms".split(" "),
       "--volume=data:/data",
+      "--container-label=skein.secret-env.KEY=token",
+      "--secret=token",
       "--group=42",
       "--secret=source=key,uid=1000,mode=0400",
       `--mount=type=bind,src=${BUSYBOX},dst=/bin/busybox,ro`,
@@ -58,6 +65,12 @@ describe("images of a user with subordinate ids", function () {
 
   it("lets its user read a secret that no other user may", async () => {
     expect(await shell("cat /run/secrets/key $SKEIN_SECRETS_DIR/key")).to.equal("secret\nsecret\n");
+  });
+
+  it("gives it a secret as a variable, which is on no disk", async () => {
+    expect(await shell("echo $KEY")).to.equal(`${token}\n`);
+    expect(await shell("cat /proc/1/environ")).to.include(`KEY=${token}\0`);
+    expect(findTraces(token, [cluster.stateDir])).to.deep.equal([]);
   });
 
   it("denies the container a user namespace, and resolves its own name", async () => {

@@ -3,6 +3,7 @@
  * them.
  */
 
+import { renameSecretsInEnv } from "@skein/common/model/secret-env";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import type { ServiceFileReference } from "./files.ts";
@@ -77,15 +78,18 @@ function stackLabels(
 }
 
 function containerSpec(service: StackService, names: StackNameResolver): SpecFields {
-  const labels = service.container["Labels"];
+  // The cast is safe: `readKeyValueMap` built this value.
+  const written = (service.container["Labels"] ?? {}) as Readonly<Record<string, string>>;
+  // A secret's name changes with its contents, and the spec lacks its key. Its target stays.
+  const targets = new Map(service.secrets.map(({ source, target }) => [source, target]));
+  const labels = renameSecretsInEnv(written, (name) => targets.get(name) ?? name);
   // The cast is safe: `readMounts` built this value.
   const mounts = service.container["Mounts"] as readonly SpecFields[] | undefined;
   const own = { stack: names.stack, labels: { [STACK_LABEL]: names.stack } };
   return omitUndefined({
     ...service.container,
     Mounts: mounts?.map((mount) => resolveVolumeMount(mount, service.volumes, own)),
-    // The cast is safe: `readKeyValueMap` built this value.
-    Labels: { ...(labels as Readonly<Record<string, string>>), [STACK_LABEL]: names.stack },
+    Labels: { ...labels, [STACK_LABEL]: names.stack },
     Configs: references(service.configs, "Config", (key) => names.file("configs", key)),
     Secrets: references(service.secrets, "Secret", (key) => names.file("secrets", key)),
   });

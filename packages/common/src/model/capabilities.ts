@@ -16,6 +16,8 @@ export type Capability =
   | "project-mounts"
   /** It applies `skein.lb.allow`. */
   | "allow-lists"
+  /** It gives secrets to a task as variables. */
+  | "secret-env"
   /** It keeps tasks on their internal networks, on the loopback plane. */
   | "internal-networks"
   /** It keeps all containers from reaching outside, in a rehearsal. */

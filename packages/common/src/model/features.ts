@@ -153,6 +153,8 @@ export const FEATURES = {
   partialRollbacks: 18,
   /** A mount's target may be a path in the project. */
   projectMounts: 18,
+  /** `skein.secret-env.*`. An older leader would assign such a task to a node that ignores it. */
+  secretEnv: 18,
   /** Tasks stay when a port on loopback is removed that they have never served. */
   unusedPorts: 18,
   /** `failed` in a service's history. */

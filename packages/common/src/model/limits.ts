@@ -22,3 +22,8 @@ export const SERVICE_CERTIFICATES_MAX = 16;
 export const IMAGE_NAMES_MAX = 1000;
 /** Named volumes that a node reports. The cluster learns of further ones only from its tasks. */
 export const NODE_VOLUMES_MAX = 2000;
+
+/** Linux's limit for one `NAME=VALUE` of a program, with the final NUL. */
+export const SECRET_VARIABLE_BYTES_MAX = 128 * 1024;
+/** A task's secret variables together. Linux usually allows 2 MiB for variables and arguments. */
+export const SECRET_ENV_BYTES_MAX = 1024 * 1024;

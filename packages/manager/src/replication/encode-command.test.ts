@@ -75,6 +75,10 @@ describe("a command as an entry", () => {
     expect(encodeError(withPolicy("least-connections"), older)).to.equal("");
     expect(encodeError(withPolicy("prefer-local"), older)).to.include("label skein.lb.policy");
 
+    const process = { ...serviceSpec("web").task.process, labels: { "skein.secret-env.A": "a" } };
+    expect(encodeError(withTask({ process }))).to.equal("");
+    expect(encodeError(withTask({ process }), FEATURES.secretEnv - 1)).to.include("secret-env.A");
+
     const labels = { "skein.backup.coverage": "all" };
     const command = { kind: "set-trust", labels } as unknown as Command;
     expect(encodeError(command, FEATURES.backupChecks - 1)).to.include("skein.backup.coverage");

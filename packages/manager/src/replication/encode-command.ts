@@ -64,7 +64,10 @@ export function findVersionError(view: ClusterView, command: Command): CommandEr
   const oldNodes = specs.some((spec) => gainsAllowList(view, spec)) ? listOldNodes(view) : [];
   if (oldNodes.length > 0) return nodesTooOld(`set the label ${ALLOW_LABEL}`, oldNodes).error;
 
-  const labels = specs.flatMap(({ labels }) => listLabelFeatures(labels, "service"));
+  const labels = specs.flatMap(({ labels, task }) => [
+    ...listLabelFeatures(labels, "service"),
+    ...listLabelFeatures(task.process.labels, "container"),
+  ]);
   if (command.kind === "set-trust") labels.push(...listLabelFeatures(command.labels, "cluster"));
 
   const version = getClusterVersion(view);

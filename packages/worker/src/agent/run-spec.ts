@@ -15,6 +15,7 @@ import { parsePinnedImage } from "@skein/common/image/reference";
 import { findValueError, readLabel } from "@skein/common/model/labels/read";
 import { mentionsListenEnv } from "@skein/common/model/listen-env";
 import type { Transport } from "@skein/common/model/routes";
+import { readSecretVariables } from "@skein/common/model/secret-env";
 import type { ProcessSpec } from "@skein/common/model/service";
 import { getTaskPort, SHARED_LOOPBACK } from "@skein/common/model/shared-loopback";
 import { normalizeSignal } from "@skein/common/model/signals";
@@ -107,7 +108,7 @@ function buildExpanded(
     ...optional("keepsInput", process.tty ?? process.stdin),
     ...optional("sysctls", process.sysctls),
     ...(spec.log?.name === "none" ? { dropOutput: true as const } : {}),
-    ...optional("files", files.value),
+    ...files.value,
     ...optional("dotenv", planDotenv(assignment, address.value)),
     ...buildFileSystemSpec(assignment, given),
     ...optional("networks", assignment.networks ?? (hasOwnNetwork(defaults) ? [] : undefined)),
@@ -227,9 +228,15 @@ function splitContainerEnv(
 
 const LISTEN_ENV = ["HOST", "PORT"];
 
-function buildFiles(context: FileTemplateContext): Result<RunSpec["files"], string> {
-  const { files } = context.assignment.spec.process;
-  if (files === undefined) return ok(undefined);
+function buildFiles(
+  context: FileTemplateContext,
+): Result<Pick<RunSpec, "files" | "secretVariables">, string> {
+  const { spec, serviceId } = context.assignment;
+  // Only services have secrets.
+  const variables = serviceId === "" ? ok([]) : readSecretVariables(spec.process);
+  if (!variables.ok) return fail(variables.error.replace("\n", ". "));
+  const { files } = spec.process;
+  if (files === undefined) return ok({});
   // In a service without `dockerDefaults`, id 0 stands for the container's user.
   const toId = (id: string): string =>
     id === "0" && isOlderContainer(context.assignment) ? "" : id;
@@ -240,7 +247,8 @@ function buildFiles(context: FileTemplateContext): Result<RunSpec["files"], stri
     const { kind, target, uid, gid, mode } = file;
     built.push({ kind, target, uid: toId(uid), gid: toId(gid), mode, data: data.value });
   }
-  return ok(built);
+  const secretVariables = variables.value;
+  return ok({ files: built, ...(secretVariables.length > 0 && { secretVariables }) });
 }
 
 function isOlderContainer({ dockerDefaults, spec }: Assignment): boolean {

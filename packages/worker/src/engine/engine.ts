@@ -9,6 +9,7 @@ import type { MessageCode } from "@skein/common/model/message-codes";
 import type { Mount } from "@skein/common/model/mount";
 import type { AttachedNetwork } from "@skein/common/model/network";
 import type { TaskPrivileges } from "@skein/common/model/privileges";
+import type { SecretVariable } from "@skein/common/model/secret-env";
 import type { ContainerOptions, HealthCheck } from "@skein/common/model/service";
 import type { RequiredVolume } from "@skein/common/model/volume";
 import type { ContainerResources } from "./limits/resources.ts";
@@ -54,6 +55,8 @@ export interface RunSpec {
   /** The task's output is discarded. */
   readonly dropOutput?: true;
   readonly files?: readonly TaskSecretFile[];
+  /** Variables that the engine fills in from `files`. They are not in `env`. */
+  readonly secretVariables?: readonly SecretVariable[];
   /** With `hostUts`, a container shares the machine's hostname and domain name. */
   readonly rights?: TaskPrivileges & { readonly hostUts?: true };
   /** Kernel settings, applied only in the task's own namespaces. */

@@ -172,7 +172,12 @@ async function writeTaskFiles(
   if (spec.dotenv !== undefined) await deps.files.writeDotenv(spec.taskId, dotenv);
 
   const { files: _written, ...rest } = spec;
-  const env = { ...spec.env, ...dotenv, ...secrets.value?.env };
+  const env = {
+    ...spec.env,
+    ...dotenv,
+    ...secrets.value?.env,
+    ...secrets.value?.secretEnv?.values,
+  };
   return ok({ spec: { ...rest, ...input.value, env }, mounts: secrets.value?.mounts ?? [] });
 }
 

@@ -282,7 +282,9 @@ export class ProcessEngine implements TaskEngine {
     if (container === undefined) return this.#deps.namespaces.nsenterFor(identity.pid);
     const nsenter = buildContainerNsenter(container);
     const { containerUser } = running.record;
-    return nsenter && { ...nsenter, containerUser, secretRoot: this.#deps.secrets.root };
+    const { secrets } = this.#deps;
+    const secretEnv = secrets.findSecretEnv(taskId);
+    return nsenter && { ...nsenter, containerUser, secretRoot: secrets.root, secretEnv };
   }
 
   /**

@@ -20,6 +20,7 @@ import { buildUnshareCommand, hasSubordinateIds } from "@skein/common/system/pro
 import {
   buildCrunRunArgs,
   CONTAINER_PID_FILE,
+  CRUN_STATE_DIRECTORY,
   PROGRAM_PID_FILE,
 } from "../engine/container/container.ts";
 import { type ContainerUser, findContainerUser } from "../engine/container/passwd.ts";
@@ -103,7 +104,8 @@ export async function prepareContainer(
   };
   const written = await writeConfig(deps, container);
   if (!written.ok) return written;
-  const launch = buildLaunch(findHostTool("crun"), directory, { ...merged, ...written.value });
+  const { secretConfig, ...input } = written.value;
+  const launch = buildLaunch(directory, { ...merged, ...input }, secretConfig);
   return ok({ ...launch, isStuckAsRoot: hasOneId && user.value.uid === 0 });
 }
 
@@ -146,7 +148,7 @@ interface Container {
 async function writeConfig(
   deps: PrepareTaskDeps,
   container: Container,
-): Promise<Result<Pick<RunSpec, "input">, string>> {
+): Promise<Result<Pick<RunSpec, "input"> & { readonly secretConfig: string | undefined }, string>> {
   const { spec, user, helpers, layers } = container;
   const isRoot = process.getuid?.() === 0;
   const owner = isRoot ? user : { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
@@ -182,10 +184,8 @@ async function writeConfig(
     network: spec.networkNamespace,
     sysfs: join(own, CONTAINER_SYSFS_DIRECTORY),
   };
-  const text = JSON.stringify(
-    buildOciConfig(plan, readCapabilityBoundingSet().flatMap(capabilityName)),
-  );
-  await fs.writeFile(join(own, "config.json"), text, { mode: 0o600 });
+  await writeOciConfig(own, plan);
+  const secretConfig = await maybeWriteSecretConfig(plan, secrets.value);
   const script = buildContainerStartScript({
     pidFile: CONTAINER_PID_FILE,
     staging: staged.script,
@@ -193,10 +193,29 @@ async function writeConfig(
     ids: listTmpfsIds(mounts),
     owners: isMapped ? listSecretOwners(container, secrets.value) : [],
     isLogged: spec.terminal !== true && spec.dropOutput !== true,
+    memoryState: secretConfig === undefined ? undefined : CRUN_STATE_DIRECTORY,
     programPidFile: spec.terminal === true ? PROGRAM_PID_FILE : undefined,
   });
   await fs.writeFile(join(own, START_SCRIPT), script, { mode: 0o600 });
-  return input;
+  return ok({ ...input.value, secretConfig });
+}
+
+/** Returns the file's path. */
+async function writeOciConfig(directory: string, plan: ContainerPlan): Promise<string> {
+  const config = buildOciConfig(plan, readCapabilityBoundingSet().flatMap(capabilityName));
+  const path = join(directory, "config.json");
+  await fs.writeFile(path, JSON.stringify(config), { mode: 0o600 });
+  return path;
+}
+
+/** With secret variables, `crun` gets a second configuration, which has them and is in memory. */
+async function maybeWriteSecretConfig(
+  plan: ContainerPlan,
+  written: WrittenSecrets | undefined,
+): Promise<string | undefined> {
+  if (written?.secretEnv === undefined) return undefined;
+  const { directory, values } = written.secretEnv;
+  return writeOciConfig(directory, { ...plan, env: { ...plan.env, ...values } });
 }
 
 function planProcess(
@@ -270,14 +289,18 @@ function preloadMounts({ image: { preload } }: ContainerRunSpec): readonly TaskM
   return [{ kind: "bind", source: preload, target: preload, readOnly: true }];
 }
 
-function buildLaunch(crun: string, directory: string, spec: ContainerRunSpec): PreparedTask {
+function buildLaunch(
+  directory: string,
+  spec: ContainerRunSpec,
+  secretConfig: string | undefined,
+): PreparedTask {
   const container = join(directory, CONTAINER_DIRECTORY);
   const { userNamespace, env } = spec;
   const unshare = findHostTool("unshare");
   const own = [
     ...["--mount", "--propagation", "slave"],
     ...["--", "/bin/sh", join(container, START_SCRIPT), container],
-    ...[crun, ...buildCrunRunArgs(container)],
+    ...[findHostTool("crun"), ...buildCrunRunArgs(container, secretConfig)],
   ];
   const [program, args] =
     userNamespace === undefined ? buildUnshareCommand(unshare, own) : [unshare, own];

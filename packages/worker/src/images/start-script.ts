@@ -22,6 +22,8 @@ export interface ContainerStartPlan {
   readonly owners: readonly { readonly path: string; readonly owner: string }[];
   /** The container's output goes to files, not to a terminal or /dev/null. */
   readonly isLogged: boolean;
+  /** The state directory of `crun`, if it must be in memory. */
+  readonly memoryState: string | undefined;
   /** Only with a terminal: the file to which `crun` writes the program's pid. */
   readonly programPidFile: string | undefined;
 }
@@ -73,12 +75,21 @@ const PIPES = `mkfifo -m 666 out err || exit 126
 )
 exec >out 2>err`;
 
+/**
+ * `crun` copies the configuration into its state directory. `crun exec` runs in this mount
+ * namespace too, so it finds the state.
+ */
+function mountState(directory: string): string {
+  return `mkdir ${directory} && mount -n -t tmpfs -o mode=700 none ${directory} || exit 126`;
+}
+
 export function buildContainerStartScript(plan: ContainerStartPlan): string {
   const { pidFile, staging, volumes, ids, owners, isLogged, programPidFile } = plan;
   return [
     MOUNT,
     SYSFS,
     MTAB,
+    ...(plan.memoryState === undefined ? [] : [mountState(plan.memoryState)]),
     ...(ids.length === 0 ? [] : [MAPPED]),
     ...ids.map(({ kind, id }) => `mapped ${kind} ${id} || exit 126`),
     ...owners.map(({ path, owner }) => `chown ${owner} ${shellQuote(path)} || exit 126`),

@@ -48,6 +48,7 @@ function listWorkerCapabilities(config: NodeConfig, restartsLocally: boolean): r
     confinement: HAS_PROCFS && !usesSharedLoopback(config),
     "project-mounts": true,
     "allow-lists": true,
+    "secret-env": true,
     "local-files": config.local,
     "local-restarts": restartsLocally && !config.local,
     "live-restore": findOwnInstallation() !== undefined,

@@ -1,5 +1,11 @@
 /** Builds the job that `skein service run` creates from a service. */
 import type { ApiService } from "@skein/common/api/objects";
+import type { Labels } from "@skein/common/model/labels/row";
+import {
+  indexSecrets,
+  renameSecretsInEnv,
+  SECRET_ENV_PREFIX,
+} from "@skein/common/model/secret-env";
 import { STACK_LABEL } from "@skein/common/model/stack";
 import { expandServiceLabels, expandTemplateWith } from "@skein/common/model/template";
 import { fail } from "@skein/common/result";
@@ -22,6 +28,22 @@ export interface OneOffOptions {
 
 /** The longest name of a service. */
 const NAME_LENGTH_MAX = 63;
+
+/** The job is not part of the stack, and the variables in `replaced` come from no secret. */
+function buildContainerLabels(service: ApiService, replaced: readonly string[]): Labels {
+  const { Labels: all = {}, Secrets = [] } = service.Spec.TaskTemplate?.ContainerSpec ?? {};
+  const dropped = [STACK_LABEL, ...replaced.map((name) => SECRET_ENV_PREFIX + name)];
+  const labels = Object.fromEntries(
+    Object.entries(all).filter(([name]) => !dropped.includes(name)),
+  );
+
+  const files = Secrets.map((secret) => {
+    const name = textAt(secret, "SecretName");
+    return { name, target: textAt(secret, "File", "Name") || name };
+  });
+  const secrets = indexSecrets(files, all[STACK_LABEL]);
+  return renameSecretsInEnv(labels, (name) => secrets.get(name)?.target ?? name);
+}
 
 /** The job gets no ports, aliases or routing labels, so no request for the service reaches it. */
 export function buildOneOffSpec(service: ApiService, options: OneOffOptions): SpecJson {
@@ -46,7 +68,7 @@ export function buildOneOffSpec(service: ApiService, options: OneOffOptions): Sp
   Object.assign(container, { Healthcheck: { Test: ["NONE"] }, TTY: false, OpenStdin: false });
   // Other tasks resolve a task's hostname.
   delete container["Hostname"];
-  delete ensureObjectAt(container, "Labels")[STACK_LABEL];
+  container["Labels"] = buildContainerLabels(service, options.env.map(getVariableName));
   if (options.command.length > 0) container["Args"] = options.command;
   const replaced = new Set(options.env.map(getVariableName));
   const inherited = stringsAt(container, [], "Env").filter(

@@ -158,6 +158,8 @@ export const LABELS = {
   "skein.writable": { on: "container", ...SWITCH, isLenient: true },
   "skein.dotenv": { on: "container", ...SWITCH, isLenient: true },
   "skein.listen-env": { on: "container", parse: oneOf("auto", "always", "never") },
+  // secret-env.ts checks it against the service's secrets and variables.
+  "skein.secret-env.": { on: "container", needs: "secretEnv" },
 
   "skein.generic.": { on: "node" },
   "skein.containers": { on: "node", parse: oneOf("local"), isLenient: true },

@@ -39,6 +39,7 @@ import { readLabel, readSetLabel, toStoredLabels } from "@skein/common/model/lab
 import type { NetworkAttachmentSpec } from "@skein/common/model/network";
 import { isNetworkAlias } from "@skein/common/model/network-alias";
 import { findUnsupportedEndpointOption } from "@skein/common/model/network-options";
+import { readSecretVariables } from "@skein/common/model/secret-env";
 import type { PortSpec, ServiceSpec, TaskSpec } from "@skein/common/model/service";
 import { omitUndefined } from "@skein/common/omit-undefined";
 import { ok } from "@skein/common/result";
@@ -122,6 +123,8 @@ export function readServiceSpec(
   const spec = withPlatforms(routed.value, engine, context);
   if (!spec.ok) return spec;
   const action = `${context.verb} service ${engine.Name}`;
+  const variables = readSecretVariables(spec.value.task.process);
+  if (!variables.ok) return badRequest(`Cannot ${action}: ${variables.error}`);
   const unfit = findIngressBypass(spec.value) ?? findSnapshotLabelError(spec.value);
   if (unfit) return badRequest(`Cannot ${action}: ${unfit}`);
   warnings.push(...listDockerMountWarnings(spec.value.name, spec.value.task.process.mounts ?? []));

@@ -11,6 +11,7 @@ import { LABEL_ROWS } from "@skein/common/model/labels/read";
 import { splitLabelList } from "@skein/common/model/labels/values";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
 import { getSecretAssociatedData, type Secret } from "@skein/common/model/secret";
+import { buildSecretEnv, readSecretVariables } from "@skein/common/model/secret-env";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { fail, ok, type Result } from "@skein/common/result";
 import { listActiveServices } from "../../leader/orchestrator/slot-state.ts";
@@ -74,6 +75,8 @@ export function validateServiceSecrets(
         kind === "secret" ? view.secrets.get(secretId(id)) : view.configs.get(configId(id));
       if (row === undefined) return invalidArgument(`${kind} not found: ${name}`);
     }
+    const unfit = checkSecretEnv(spec, (id) => openSecret(backend, id, created));
+    if (unfit !== undefined) return badRequest(`${what}: ${unfit}`);
     const stored = listUses(view.serviceByName(spec.name)?.spec);
     for (const use of listUses(spec)) {
       const secret = created.find((row) => row.spec.name === use.name);
@@ -88,16 +91,23 @@ export function validateServiceSecrets(
   return ok(warnings);
 }
 
-/** Refuses a new value that a service's ports could not use. */
+/** Refuses a new value that a service's ports or variables could not use. */
 export function validateSecretValue(
-  { view }: Backend,
+  backend: Backend,
   name: string,
   data: Uint8Array,
 ): Checked<undefined> {
-  const uses = listActiveServices(view).flatMap(({ spec, held }) =>
-    [spec, held?.spec].flatMap(listUses),
+  const { view } = backend;
+  const specs = listActiveServices(view).flatMap(({ spec, held }) =>
+    held?.spec ? [spec, held.spec] : [spec],
   );
-  for (const use of uses) {
+  const changed = view.secretByName(name)?.id;
+  for (const spec of specs) {
+    if (!spec.task.process.files?.some(({ id }) => id === changed)) continue;
+    const unfit = checkSecretEnv(spec, (id) => (id === changed ? data : openSecret(backend, id)));
+    if (unfit !== undefined) return badRequest(`Cannot update secret ${name}: ${unfit}`);
+  }
+  for (const use of specs.flatMap(listUses)) {
     const fault = use.name === name && findValueFault(use, data);
     if (fault) return badRequest(`Cannot update secret ${name}: ${fault.problem}\n${fault.remedy}`);
   }
@@ -118,6 +128,29 @@ export function findSecretProblems(backend: Backend): readonly ClusterProblem[] 
       };
     }),
   );
+}
+
+/** Says why the service's variables cannot hold their secrets. Its nodes check them again. */
+function checkSecretEnv(
+  { name, task }: ServiceSpec,
+  open: (id: string) => Uint8Array | undefined,
+): string | undefined {
+  const variables = readSecretVariables(task.process);
+  const env = variables.ok
+    ? buildSecretEnv(variables.value, ({ id }) => open(id) ?? new Uint8Array())
+    : variables;
+  return env.ok ? undefined : `service ${name}: ${env.error}`;
+}
+
+function openSecret(
+  { view, trust }: Backend,
+  id: string,
+  created: readonly Pick<Secret, "id" | "spec">[] = [],
+): Uint8Array | undefined {
+  const secret = created.find((row) => row.id === id) ?? view.secrets.get(secretId(id));
+  const data =
+    secret && trust?.keyring.unseal(getSecretAssociatedData(secret.id), secret.spec.data);
+  return data?.ok ? data.value : undefined;
 }
 
 function listUses(spec: ServiceSpec | undefined): readonly Use[] {

@@ -48,6 +48,12 @@ describe("scheduler: what a task needs from a machine", () => {
     expect(unmet(node(["mounts", "project-mounts"]), process)).to.deep.equal([]);
   });
 
+  it("keeps a secret variable from a node that would start the task without it", () => {
+    const process = { labels: { "skein.secret-env.KEY": "key" } };
+    expect(unmet(node([]), process)).to.deep.equal(["secret-env"]);
+    expect(unmet(node(["secret-env"]), process)).to.deep.equal([]);
+  });
+
   describe("container images", () => {
     it("go to nodes that have crun", () => {
       expect(unmet(node(["mounts", "images"]), { image: IMAGE })).to.deep.equal([]);

@@ -10,6 +10,7 @@ import {
 } from "@skein/common/model/machine-fault";
 import { isProjectMount } from "@skein/common/model/mount";
 import { isLocalNode, type Node } from "@skein/common/model/node";
+import { hasSecretEnv } from "@skein/common/model/secret-env";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -134,6 +135,8 @@ function listCapabilityNeeds(spec: TaskSpec): readonly (MachineNeed | false)[] {
     isSingleton(spec) && needCapability("leases", "singletons not supported", "they need Linux"),
     mounts.some(isProjectMount) &&
       needCapability("project-mounts", "no mounts inside a project", "upgrade Skein there"),
+    hasSecretEnv(spec.process.labels) &&
+      needCapability("secret-env", "no secrets as variables", "upgrade Skein there"),
     mounts.some(({ storage = "bind" }) => storage !== "bind") &&
       needCapability(
         "volume-mounts",

@@ -10,6 +10,7 @@ import { listImageVolumeWarnings } from "@skein/common/image/hidden-volumes";
 import { classifyDockerPath } from "@skein/common/model/docker-paths";
 import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
+import { hasSecretEnv } from "@skein/common/model/secret-env";
 import { ok } from "@skein/common/result";
 import type { Reply } from "@skein/common/system/http/reply";
 import { ApiException, errorReply, json, orThrow } from "@skein/common/system/http/reply";
@@ -60,11 +61,15 @@ export async function createContainer(deps: ContainerDeps, request: RouteRequest
   const faults = deps.standalone.faults().map(formatMachineFault);
   const hidden = image ? listImageVolumeWarnings(image.config, spec.task.process.mounts ?? []) : [];
   const ignored = listLabelFaults(original.Labels, "container").map(formatLabelFault);
+  if (hasSecretEnv(original.Labels ?? {})) ignored.push(SECRET_ENV_IGNORED);
   return json(
     { Id: containerId(taskId), Warnings: [...Warnings, ...ignored, ...faults, ...hidden] },
     201,
   );
 }
+
+const SECRET_ENV_IGNORED =
+  "the labels skein.secret-env.* have no effect here. Only a service can have secrets.";
 
 /** As in Docker, a node without this tuning value warns and runs the container. */
 function dropSwappiness(request: ContainerCreateRequest, isSupported: boolean) {

@@ -37,7 +37,7 @@ export function readContainerProcess(container: string) {
  */
 export function buildCrunExecCommand(
   launch: LaunchSpec,
-  { command, container, secretRoot }: NsenterCommand & { readonly container: string },
+  { command, container, secretRoot, secretEnv }: NsenterCommand & { readonly container: string },
 ): SpawnCommand {
   const { program, args, directory, user, terminal } = launch;
   const base = readContainerProcess(container);
@@ -45,11 +45,14 @@ export function buildCrunExecCommand(
     ...base,
     terminal: terminal === true,
     args: [program, ...args],
-    env: Object.entries({ ...base.env, ...launch.env }).map(([name, value]) => `${name}=${value}`),
+    env: Object.entries({ ...base.env, ...secretEnv, ...launch.env }).map(
+      ([name, value]) => `${name}=${value}`,
+    ),
     cwd: directory || base.cwd,
     ...(user && switchUser(user, base.capabilities.bounding)),
   };
-  const path = writeProcessFile(JSON.stringify(wanted), container, secretRoot);
+  const disk = secretEnv === undefined ? container : undefined;
+  const path = writeProcessFile(JSON.stringify(wanted), secretRoot, disk);
   const script = [
     HELPER_FAILED_TRAP,
     ...buildOomScoreCommands(launch.oomScoreAdj),
@@ -80,17 +83,32 @@ export function buildCrunExecCommand(
   };
 }
 
-/** Returns the file's path. It is in memory if possible: checks must run whatever the disk does. */
-function writeProcessFile(text: string, directory: string, secretRoot?: string): string {
-  const path = join(secretRoot ?? directory, `exec-${randomUUID()}.json`);
+/**
+ * Returns the file's path. It is in memory if possible: checks must run whatever the disk does.
+ * `disk` is undefined for a text with secrets.
+ */
+function writeProcessFile(
+  text: string,
+  memory: string | undefined,
+  disk: string | undefined,
+): string {
   try {
-    if (secretRoot && !maybeCreateSecretRoot(secretRoot)) return writeProcessFile(text, directory);
+    if (memory !== undefined && maybeCreateSecretRoot(memory)) return writeNewFile(text, memory);
+  } catch (error) {
+    if (disk === undefined) throw error;
+  }
+  if (disk !== undefined) return writeNewFile(text, disk);
+  throw new Error(`cannot pass on secret variables: ${memory} belongs to another user; remove it`);
+}
+
+function writeNewFile(text: string, directory: string): string {
+  const path = join(directory, `exec-${randomUUID()}.json`);
+  try {
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   } catch (error) {
     if (existsSync(path)) rmSync(path);
-    if (secretRoot === undefined) throw error;
-    return writeProcessFile(text, directory);
+    throw error;
   }
 }
 

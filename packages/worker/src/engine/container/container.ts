@@ -15,11 +15,15 @@ export const CRUN_LOG_FILE = "crun.log";
 
 export const CRUN_GLOBAL_ARGS = ["--cgroup-manager=disabled", "--root"];
 
-/** The arguments with which `crun` runs the container whose files are in `container`. */
-export function buildCrunRunArgs(container: string): readonly string[] {
+/**
+ * The arguments with which `crun` runs the container whose files are in `container`. `config`
+ * replaces the `config.json` there.
+ */
+export function buildCrunRunArgs(container: string, config?: string): readonly string[] {
   return [
     ...["--log", join(container, CRUN_LOG_FILE)],
     ...[...CRUN_GLOBAL_ARGS, join(container, CRUN_STATE_DIRECTORY), "run"],
+    ...(config === undefined ? [] : ["--config", config]),
     ...["--pid-file", join(container, PROGRAM_PID_FILE), "--bundle", ".", CRUN_CONTAINER_ID],
   ];
 }

@@ -2,11 +2,16 @@
  * Writes a task's secrets and configs to its own directory on a tmpfs. Only the task's user can
  * read it, and it is removed when the task ends. A machine without a tmpfs rejects such tasks
  * unless secrets are allowed on its disk.
+ *
+ * The variables that are made of secrets go into a second directory there, which only the worker
+ * can enter. Execs and health checks get them from it after the worker has restarted.
  */
-import { existsSync, promises as fs, readdirSync, rmSync } from "node:fs";
+import { existsSync, promises as fs, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join, normalize, resolve } from "node:path";
 import type { TaskId } from "@skein/common/ids";
+import { buildSecretEnv } from "@skein/common/model/secret-env";
 import { fail, ok, type Result } from "@skein/common/result";
+import { decodeJson } from "@skein/common/schema";
 import { FILE_MODE_EXECUTE, isWorldAccessible } from "@skein/common/system/fs/file-access";
 import {
   formatSecretDirectoryName,
@@ -17,6 +22,7 @@ import {
 } from "@skein/common/system/fs/secret-directories";
 import { findTmpfsDirectory } from "@skein/common/system/fs/tmpfs";
 import { isTmpfsClearedAtLogout } from "@skein/common/system/process/systemd";
+import * as v from "valibot";
 import type { RunSpec, TaskMount, TaskSecretFile } from "../engine.ts";
 
 export interface SecretFilesOptions {
@@ -41,12 +47,23 @@ export interface WrittenSecrets {
   readonly env: Readonly<Record<string, string>>;
   /** Used if the task has a mount namespace. */
   readonly mounts: readonly TaskMount[];
+  /** Absent if the task has no variables that are made of secrets. */
+  readonly secretEnv?: {
+    readonly values: Variables;
+    /** The only place for files that have these values. */
+    readonly directory: string;
+  };
 }
+
+type Variables = Readonly<Record<string, string>>;
 
 /** Starts the names of the files of node/kept-files.ts. The dot keeps them apart from task ids. */
 export const KEPT_FILE_PREFIX = "kept.";
 /** With a task's id, the name of its lease (guard/lease-file.ts). */
 export const LEASE_FILE_PREFIX = "lease.";
+/** With a task's id, the name of the directory for its secret variables. */
+const ENV_DIRECTORY_PREFIX = "env.";
+const ENV_FILE = "variables.json";
 
 const KINDS = { secret: "secrets", config: "configs" } as const;
 
@@ -54,6 +71,8 @@ export class SecretFiles {
   readonly #options: SecretFilesOptions;
   /** For masks. A task can replace its files, so they are not read back. */
   readonly #values = new Map<TaskId, readonly Uint8Array[]>();
+  /** Caches `ENV_FILE`, which a logout may delete. */
+  readonly #secretEnvs = new Map<TaskId, Variables>();
   #root: string | undefined;
 
   constructor(options: SecretFilesOptions) {
@@ -93,11 +112,15 @@ export class SecretFiles {
       const written = await writeFile(join(directory, KINDS[file.kind]), file, owner, ids);
       if (!written.ok) return written;
     }
-    if (spec.image !== undefined) return ok(showInContainer(directory, spec.files));
+    const variables = await this.#writeSecretEnv(root, spec);
+    if (!variables.ok) return variables;
+    if (spec.image !== undefined)
+      return ok({ ...showInContainer(directory, spec.files), ...variables.value });
     await chown(directory, owner);
     const secrets = join(directory, KINDS.secret);
     const configs = join(directory, KINDS.config);
     return ok({
+      ...variables.value,
       directory,
       env: buildEnv(directory),
       mounts: buildMounts(
@@ -108,28 +131,65 @@ export class SecretFiles {
     });
   }
 
-  /** The variables that point a plain process to its files. Empty if it has none. */
-  findEnv(task: TaskId): WrittenSecrets["env"] {
-    const directory = this.#root === undefined ? undefined : join(this.#root, task);
-    return directory !== undefined && existsSync(directory) ? buildEnv(directory) : {};
+  async #writeSecretEnv(
+    root: string,
+    { taskId, secretVariables, files = [] }: RunSpec,
+  ): Promise<Result<Pick<WrittenSecrets, "secretEnv">, string>> {
+    if (secretVariables === undefined) return ok({});
+    const secrets = files.filter(({ kind }) => kind === "secret");
+    const contents = new Map(secrets.map(({ target, data }) => [target, data]));
+    const env = buildSecretEnv(
+      secretVariables,
+      ({ target }) => contents.get(target) ?? Buffer.of(),
+    );
+    if (!env.ok) return fail(env.error.replace("\n", ". "));
+
+    const directory = join(root, ENV_DIRECTORY_PREFIX + taskId);
+    await fs.mkdir(directory, { recursive: true, mode: 0o700 });
+    await fs.writeFile(join(directory, ENV_FILE), JSON.stringify(Object.entries(env.value)), {
+      mode: 0o600,
+    });
+    this.#secretEnvs.set(taskId, env.value);
+    return ok({ secretEnv: { values: env.value, directory } });
   }
 
-  /** The values of a task's secrets. Empty if an earlier agent wrote them. */
+  /** The task's variables that are made of secrets. Undefined if it has none. */
+  findSecretEnv(task: TaskId): Variables | undefined {
+    const known = this.#secretEnvs.get(task);
+    if (known !== undefined || this.#root === undefined) return known;
+    const path = join(this.#root, ENV_DIRECTORY_PREFIX + task, ENV_FILE);
+    if (!existsSync(path)) return undefined;
+    const read = decodeJson(v.array(v.tuple([v.string(), v.string()])), readFileSync(path, "utf8"));
+    const env = Object.fromEntries(read ?? []);
+    this.#secretEnvs.set(task, env);
+    return env;
+  }
+
+  /** The variables that point a plain process to its files, or hold secrets. */
+  findEnv(task: TaskId): WrittenSecrets["env"] {
+    const directory = this.#root === undefined ? undefined : join(this.#root, task);
+    const paths = directory !== undefined && existsSync(directory) ? buildEnv(directory) : {};
+    return { ...paths, ...this.findSecretEnv(task) };
+  }
+
+  /** The values of a task's secrets. Only its variables, if an earlier agent wrote them. */
   listValues(task: TaskId): readonly string[] {
-    return (this.#values.get(task) ?? []).map((data) => new TextDecoder().decode(data));
+    const files = (this.#values.get(task) ?? []).map((data) => new TextDecoder().decode(data));
+    return [...files, ...Object.values(this.findSecretEnv(task) ?? {})];
   }
 
   remove(task: TaskId): void {
     this.#values.delete(task);
+    this.#secretEnvs.delete(task);
     if (this.#root === undefined) return;
-    for (const name of [task, LEASE_FILE_PREFIX + task])
+    for (const name of [task, LEASE_FILE_PREFIX + task, ENV_DIRECTORY_PREFIX + task])
       rmSync(join(this.#root, name), { recursive: true, force: true });
   }
 
   /** Removes the files of tasks that ended while no agent was running. */
   sweep(running: ReadonlySet<string>): void {
     for (const name of this.#names()) {
-      const task = name.replace(LEASE_FILE_PREFIX, "") as TaskId;
+      const task = name.replace(LEASE_FILE_PREFIX, "").replace(ENV_DIRECTORY_PREFIX, "") as TaskId;
       if (!running.has(task) && !name.startsWith(KEPT_FILE_PREFIX)) this.remove(task);
     }
   }

@@ -34,6 +34,8 @@ export interface NsenterCommand {
   readonly containerUser?: RunSpec["containerUser"] | undefined;
   /** The node's directory in memory (secrets.ts), for use while the disk takes no file. */
   readonly secretRoot?: string | undefined;
+  /** The container's variables that are made of secrets. Its files on disk lack them. */
+  readonly secretEnv?: Readonly<Record<string, string>> | undefined;
 }
 
 /** Arguments for `spawn`. */

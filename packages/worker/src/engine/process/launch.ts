@@ -11,6 +11,7 @@
 import { execFile } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
+import { isLoaderVariable } from "@skein/common/model/system-variables";
 import { fail, ok, type Result } from "@skein/common/result";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { CONTAINER_PID_FILE } from "../container/container.ts";
@@ -131,18 +132,6 @@ export function findExecutableInNamespaces(
       done(fail(err.trim() || describeSystemError(error)));
     });
   });
-}
-
-/** Variables that the C library itself ignores in setuid programs (ld.so(8)). */
-const LOADER_VARIABLES = new Set(
-  (
-    "GCONV_PATH GETCONF_DIR GLIBC_TUNABLES HOSTALIASES LOCALDOMAIN LOCPATH NIS_PATH NLSPATH " +
-    "RESOLV_HOST_CONF RES_OPTIONS TMPDIR TZDIR"
-  ).split(" "),
-);
-
-function isLoaderVariable(name: string): boolean {
-  return LOADER_VARIABLES.has(name) || /^(?:LD|MALLOC)_\w+$/.test(name);
 }
 
 /** Options of `nsenter`, by the kernel's name of the namespace. */

@@ -4,14 +4,13 @@
  * with others (OPTIND). Such variables are renamed, and a helper after the last shell restores
  * them.
  */
+import {
+  isPerlVariable,
+  isShellIdentifier,
+  isShellVariable,
+} from "@skein/common/model/system-variables";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 
-const IDENTIFIER = /^[A-Za-z_]\w*$/;
-/** Variables that dash, bash or busybox's shell changes. */
-const SHELL_VARIABLES =
-  /^(?:IFS|PWD|OLDPWD|PPID|SHLVL|LINENO|RANDOM|HISTCMD|_|(?:PS|OPT|BASH|EPOCH|COMP_|SHELLOPT)\w*)$/;
-/** Variables that would affect perl, or make it print warnings into the task's output. */
-const PERL_VARIABLES = /^(?:PERL\w*|LC_\w+|LANG|LANGUAGE)$/;
 const PREFIX = "SKEIN_CARRIED_";
 
 const PERL_SCRIPT = [
@@ -32,7 +31,7 @@ export function preserveEnvThroughShell(
   perl: () => string = () => findHostTool("perl"),
 ): PreservedEnv {
   if (!Object.keys(env).some(isChanged)) return { env, prefix: [] };
-  const isEncoded = (name: string): boolean => isChanged(name) || PERL_VARIABLES.test(name);
+  const isEncoded = (name: string): boolean => isChanged(name) || isPerlVariable(name);
   const all = Object.entries(env);
   const encoded = all
     .filter(([name]) => isEncoded(name))
@@ -46,7 +45,7 @@ export function preserveEnvThroughShell(
 }
 
 function isChanged(name: string): boolean {
-  return !IDENTIFIER.test(name) || SHELL_VARIABLES.test(name);
+  return !isShellIdentifier(name) || isShellVariable(name);
 }
 
 /** Falls back to `env` without perl. Other users can read its arguments for the moment it runs. */
