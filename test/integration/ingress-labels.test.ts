@@ -1,11 +1,14 @@
-/** Authentication, allow lists, a stripped prefix and response headers, over real sockets. */
+/** Authentication, allow lists, prefixes, response headers and compression, over real sockets. */
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
-import { Agent, createServer, get, type IncomingMessage } from "node:http";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { Agent, createServer, get, type IncomingMessage, type ServerResponse } from "node:http";
 import * as http2 from "node:http2";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { json, text } from "node:stream/consumers";
+import type { Readable } from "node:stream";
+import { buffer, json, text } from "node:stream/consumers";
+import { createGunzip, gunzipSync } from "node:zlib";
 import { silentLog } from "@skein/common/io/log";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
@@ -24,6 +27,7 @@ import {
   TestNode,
   TestTask,
 } from "./support/dataplane.ts";
+import { raw } from "./support/http.ts";
 
 type Strings = Readonly<Record<string, string>>;
 
@@ -41,6 +45,27 @@ const PATHS = { ...AUTH, "skein.http.basic-auth.paths": "/admin" };
 const ANN = { authorization: `Basic ${btoa("ann:secret")}` };
 const TASK_HEADERS = { server: "task", "x-frame-options": "SAMEORIGIN" };
 const UPGRADE = "GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: echo\r\n";
+const COMPRESS = { "skein.http.compress": "all" };
+const GZIP = { "accept-encoding": "gzip" };
+const SCRIPT = Array.from({ length: 60_000 }, (_, at) => `f(${at});\n`).join("");
+const SCRIPT_HEADERS = {
+  "content-type": "text/javascript",
+  etag: '"v1"',
+  "accept-ranges": "bytes",
+};
+
+/** `/script/FRAMING/BYTES`. It compares tags strictly. */
+function sendScript(
+  { url = "", headers, socket }: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const [, , framing, bytes] = url.split("/");
+  const body = SCRIPT.slice(0, Number(bytes ?? Infinity));
+  const length = framing === "length" ? { "content-length": body.length } : {};
+  if (headers["if-none-match"] === '"v1"') response.writeHead(304, { etag: '"v1"' }).end();
+  else if (framing !== "close") response.writeHead(200, { ...SCRIPT_HEADERS, ...length }).end(body);
+  else socket.end(`HTTP/1.1 200 OK\r\nContent-Type: text/css\r\n\r\n${body}`);
+}
 
 describe("ingress with labels for authentication, a prefix and response headers", function () {
   this.timeout(60_000);
@@ -51,6 +76,8 @@ describe("ingress with labels for authentication, a prefix and response headers"
   let agent: Agent;
   let pem: Buffer;
   let retried = 0;
+  /** Responses that a test writes itself. */
+  const held: ServerResponse[] = [];
   const sessions: http2.ClientHttp2Session[] = [];
 
   before(async () => {
@@ -58,8 +85,11 @@ describe("ingress with labels for authentication, a prefix and response headers"
     node = new TestNode(identity, 67);
     await node.waitFor("ready");
     pem = Buffer.from(identity.certificatePem + identity.privateKeyPem);
-    const server = createServer(({ url, headers }, response) => {
-      if (url === "/retry" && ++retried === 1) response.destroy();
+    const server = createServer((request, response) => {
+      const { url, headers } = request;
+      if (url?.startsWith("/script/")) sendScript(request, response);
+      else if (url === "/held") held.push(response.writeHead(200, SCRIPT_HEADERS));
+      else if (url === "/retry" && ++retried === 1) response.destroy();
       else if (url === "/events") response.write("data\n");
       else response.writeHead(200, TASK_HEADERS).end(JSON.stringify({ url, ...headers }));
     });
@@ -88,6 +118,7 @@ describe("ingress with labels for authentication, a prefix and response headers"
   afterEach(() => {
     agent.destroy();
     for (const session of sessions.splice(0)) session.destroy();
+    for (const response of held.splice(0)) response.destroy();
   });
   after(() => {
     task.close();
@@ -452,5 +483,133 @@ describe("ingress with labels for authentication, a prefix and response headers"
     const missing = new URL("./missing.mjs", PASSWORD_PROGRAM);
     const thread = new PasswordThread({ clock: systemClock(), log: silentLog }, missing);
     expect(await thread.check({ password: "secret", hash: HASH }, "one")).to.equal("busy");
+  });
+
+  describe("and compression", () => {
+    interface Download {
+      readonly status: unknown;
+      readonly headers: http2.IncomingHttpHeaders;
+      readonly body: Readable;
+    }
+
+    async function getByHttp1(path: string, sent: Strings, method = "GET"): Promise<Download> {
+      const request = get({ host: node.address, port, path, method, headers: sent, agent });
+      const body: IncomingMessage = (await once(request, "response"))[0];
+      // The response reports a reset too.
+      request.on("error", () => undefined);
+      return { status: body.statusCode, headers: body.headers, body };
+    }
+
+    async function getByHttp2(path: string, sent: Strings, method = "GET"): Promise<Download> {
+      const url = `https://${node.address}:${port}`;
+      const session = sessions[0] ?? http2.connect(url, { rejectUnauthorized: false });
+      sessions[0] = session;
+      const body = session.request({ ":path": path, ":method": method, ...sent }).end();
+      const [headers] = await once(body, "response");
+      return { status: headers[":status"], headers, body };
+    }
+
+    /** Returns when the task has sent `first`, and the client has the head. */
+    async function hold(download: typeof getByHttp1, first: string) {
+      const started = download("/held", GZIP);
+      await until(20_000, "the request", () => held.length > 0);
+      const response = held[0] ?? expect.fail();
+      response.write(first);
+      return { response, ...(await started) };
+    }
+
+    for (const [version, download, labels] of [
+      ["HTTP/1.1", getByHttp1, COMPRESS],
+      ["HTTP/2", getByHttp2, { ...COMPRESS, "skein.tls": "pem" }],
+    ] as const) {
+      it(`compresses bodies of each framing, and revalidates them, by ${version}`, async () => {
+        await publish(labels);
+        for (const framing of ["length", "chunked", "close"]) {
+          for (const bytes of [600, SCRIPT.length]) {
+            const { headers, body } = await download(`/script/${framing}/${bytes}`, GZIP);
+            expect(headers).to.include({ "content-encoding": "gzip", vary: "Accept-Encoding" });
+            expect(headers).to.not.have.any.keys("content-length", "accept-ranges");
+            expect(String(gunzipSync(await buffer(body))) === SCRIPT.slice(0, bytes)).to.equal(
+              true,
+            );
+          }
+        }
+
+        const etag = '"v1-skein-gzip"';
+        for (const [sent, method, expected] of [
+          [GZIP, "HEAD", { status: 200, etag, bytes: 0 }],
+          [{ ...GZIP, "if-none-match": etag }, "GET", { status: 304, etag, bytes: 0 }],
+          [{ "if-none-match": etag }, "GET", { status: 200, etag: '"v1"', bytes: 600 }],
+        ] as const) {
+          const { status, headers, body } = await download("/script/length/600", sent, method);
+          const bytes = (await buffer(body)).length;
+          expect({ status, etag: headers.etag, bytes }).to.deep.equal(expected);
+          expect(headers.vary).to.equal("Accept-Encoding");
+        }
+      });
+
+      it(`flushes a stream, and breaks it when the task does, by ${version}`, async () => {
+        await publish(labels);
+        const first = SCRIPT.slice(0, 1000);
+        const { response, body } = await hold(download, first);
+        let seen = "";
+        body.pipe(createGunzip()).on("data", (bytes) => (seen += bytes));
+        await until(20_000, "the first part", () => seen === first);
+        response.write("!");
+        await until(20_000, "the second part", () => seen === `${first}!`);
+
+        const broken = once(body, "error");
+        response.destroy();
+        await broken;
+      });
+
+      it(`delivers a large body to a client that has paused, by ${version}`, async () => {
+        await publish(labels);
+        const noise = randomBytes(12 << 20);
+        const { response, body } = await hold(download, "!");
+        response.end(noise);
+        await until(
+          20_000,
+          "a full client",
+          () => body.readableLength >= body.readableHighWaterMark,
+        );
+        const content = gunzipSync(await buffer(body));
+        expect(content.subarray(1).equals(noise)).to.equal(true);
+      });
+    }
+
+    it("answers pipelined requests in order, and logs the bytes that it sent", async () => {
+      await publish({ ...COMPRESS, "skein.http.access-log": "json" });
+      const head = "GET /script/length HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n";
+      const old = head.replace("1.1", "1.0");
+      const reply = await raw({ host: node.address, port }, `${head}\r\n${old}\r\n`);
+      const [, first = "", second = ""] = reply.text.split("HTTP/1.1 200 OK\r\n");
+      expect(first.endsWith("\r\n0\r\n\r\n") && second.endsWith(SCRIPT)).to.equal(true);
+
+      const path = join(node.accessDirectory, `web${port}.log`);
+      const readLog = () => (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : []);
+      await until(20_000, "the access log", () => readLog().length === 2);
+      const sentBytes = first.length - first.indexOf("\r\n\r\n") - 4;
+      expect(sentBytes).to.be.below(SCRIPT.length / 3);
+      const logged = readLog().map((line) => JSON.parse(line).bytes);
+      expect(logged).to.deep.equal([sentBytes, SCRIPT.length]);
+    });
+
+    for (const [name, labels, path] of [
+      ["on a port without the label", {}, "/script/length"],
+      ["if it is short", COMPRESS, "/script/chunked/100"],
+      [
+        "if a label sets no-transform",
+        { ...COMPRESS, "skein.http.response-header.Cache-Control": "no-transform" },
+        "/script/length",
+      ],
+    ] as const) {
+      it(`leaves a body alone ${name}`, async () => {
+        await publish(labels);
+        const { headers, body } = await getByHttp1(path, GZIP);
+        expect(headers).to.include(SCRIPT_HEADERS).and.not.have.property("content-encoding");
+        expect(await text(body)).to.match(/^f\(0\);/);
+      });
+    }
   });
 });

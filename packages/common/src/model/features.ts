@@ -163,6 +163,8 @@ export const FEATURES = {
   timeZones: 18,
   /** `skein.lb.allow`. Older managers refuse it. */
   allowLists: 18,
+  /** The label `skein.http.compress`. */
+  compression: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -41,6 +41,7 @@ describe("ingress options", () => {
     ["skein.http.path", "cart", "a path that begins with"],
     ["skein.http.buffer-body", "true", "a size such as 100MB, or off"],
     ["skein.http.buffer-body", "0", "a size such as 100MB, or off"],
+    ["skein.http.compress", "true", "assets, all or off"],
     ["skein.tls", "", "names of secrets"],
     ["skein.http.constructor", "x", ""],
   ];
@@ -60,6 +61,17 @@ describe("ingress options", () => {
       value: { ...DEFAULT_INGRESS, protocol: "http", bufferBodyBytes: 1_572_864 },
     });
     expect(read("off")).to.deep.include({ value: { ...DEFAULT_INGRESS, bufferBodyBytes: 0 } });
+  });
+
+  it("compresses wherever a port speaks HTTP, and refuses that if none can", () => {
+    const all = { "skein.http.compress": "all" };
+    const tcp = { "skein.protocol": "tcp" };
+    expect(parseIngressOptions(all)).to.deep.include({
+      value: { ...DEFAULT_INGRESS, compress: "all" },
+    });
+    expect(parseIngressOptions({ ...tcp, ...all }).ok).to.equal(false);
+    expect(parseIngressOptions({ ...tcp, ...all, "skein.domain": "a.example" }).ok).to.equal(true);
+    expect(parseIngressOptions({ ...tcp, "skein.http.compress": "off" }).ok).to.equal(true);
   });
 
   it("refuses rules for requests on a port that is not http", () => {

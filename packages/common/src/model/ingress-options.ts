@@ -10,6 +10,7 @@ import { httpOptionsSchema, needsHttp, parseHttpOptions } from "./http-labels.ts
 import {
   ACCESS_LOG_FORMATS,
   BALANCING_POLICIES,
+  COMPRESSION_MODES,
   findIngressRow,
   INGRESS_PROTOCOLS,
   readIngressLabel,
@@ -18,6 +19,7 @@ import { findRowError, type Labels } from "./labels/row.ts";
 import { hostRedirectSchema } from "./redirect.ts";
 
 export type BalancingPolicy = (typeof BALANCING_POLICIES)[number];
+export type CompressionMode = (typeof COMPRESSION_MODES)[number];
 
 export const ingressOptionsSchema = v.object({
   /** `auto`: HTTP when the client speaks first and it is HTTP/1. */
@@ -43,6 +45,8 @@ export const ingressOptionsSchema = v.object({
   certificates: v.exactOptional(strings),
   /** The largest request body, which is buffered. 0: no body is buffered, or has a timeout. */
   bufferBodyBytes: v.exactOptional(count),
+  /** Absent: `assets` on a domain, otherwise `off`. A node that drops it sends plain bytes. */
+  compress: v.exactOptional(v.picklist(COMPRESSION_MODES)),
   /** How long a task may be silent after its HTTP/1 client has half-closed; 0: no limit. */
   halfCloseTimeoutMs: v.exactOptional(count),
   /** Present if a label of http-labels.ts has an effect. */
@@ -71,6 +75,11 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
   if (!http.ok) return http;
   const hasHttpOptions = Object.keys(http.value).length > 0;
   const options = { ...readOptions(labels), ...(hasHttpOptions && { http: http.value }) };
+  // A domain always speaks HTTP, whatever the service's other ports do.
+  const hasNoHttp = options.protocol === "tcp" && !("skein.domain" in labels);
+  if (hasNoHttp && (options.compress ?? "off") !== "off") {
+    return fail("label skein.protocol is tcp, but the label skein.http.compress needs http");
+  }
   const isRouted = (options.host ?? options.path) !== undefined;
   if (!needsHttp(http.value) && !isRouted && !options.bufferBodyBytes) return ok(options);
   if (options.protocol === "tcp") {
@@ -96,6 +105,7 @@ function readOptions(labels: Labels): IngressOptions {
       path: labels["skein.http.path"],
       certificates: readIngressLabel(labels, "skein.tls"),
       bufferBodyBytes: readIngressLabel(labels, "skein.http.buffer-body"),
+      compress: readIngressLabel(labels, "skein.http.compress"),
     }),
   };
 }

@@ -16,6 +16,7 @@ const NEWER_LABELS: readonly Readonly<Record<string, string>>[] = [
   { "skein.http.proxy-address": "private" },
   { "skein.lb.policy": "prefer-local" },
   { "skein.lb.allow": "/admin=10.0.0.0/8,2001:db8::/32" },
+  { "skein.http.compress": "all" },
 ];
 
 /** Usually leaves the early versions to the other makers, so that there is state to migrate. */

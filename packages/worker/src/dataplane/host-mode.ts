@@ -20,9 +20,15 @@ export function resolveHostModeOptions(service: ServiceRoute | undefined): Ingre
     answerWithinMs,
     halfCloseTimeoutMs,
     bufferBodyBytes,
+    compress,
     usesProxyAddress,
   } = service.ingress ?? DEFAULT_INGRESS;
   if (protocol !== "http" && certificates === undefined) return UNTOUCHED;
-  const optional = omitUndefined({ halfCloseTimeoutMs, bufferBodyBytes, usesProxyAddress });
+  const optional = omitUndefined({
+    halfCloseTimeoutMs,
+    bufferBodyBytes,
+    compress,
+    usesProxyAddress,
+  });
   return { ...DEFAULT_INGRESS, trustForwarded, accessLog, answerWithinMs, ...optional };
 }

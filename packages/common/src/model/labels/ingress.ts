@@ -25,6 +25,7 @@ export const BALANCING_POLICIES = [
   "source-hash",
 ] as const;
 export const ACCESS_LOG_FORMATS = ["combined", "json", "off"] as const;
+export const COMPRESSION_MODES = ["assets", "all", "off"] as const;
 
 export const RESPONSE_HEADER_PREFIX = "skein.http.response-header.";
 
@@ -72,6 +73,11 @@ export const INGRESS_LABELS = {
     default: "combined",
   },
   "skein.http.buffer-body": { on: "service", parse: parseBodySize, needs: "realPrograms" },
+  "skein.http.compress": {
+    on: "service",
+    parse: oneOf(...COMPRESSION_MODES),
+    needs: "compression",
+  },
   "skein.http.strip-prefix": {
     on: "service",
     parse: matching(/^(true|false)$/, "true or false: the prefix is that of skein.http.path"),

@@ -43,6 +43,7 @@ export class HttpBodyReader {
   /** The trailer line so far. */
   #trailerLine = "";
   #trailerCr = false;
+  #trailers: string[] | undefined;
   #isComplete: boolean;
 
   constructor(framing: BodyFraming) {
@@ -53,6 +54,11 @@ export class HttpBodyReader {
 
   isComplete(): boolean {
     return this.#isComplete;
+  }
+
+  /** The lines after the last chunk, without their CRLF. */
+  listTrailers(): readonly string[] {
+    return this.#trailers ?? [];
   }
 
   /** Called when the connection ends. Returns true if the body is complete. */
@@ -173,6 +179,8 @@ export class HttpBodyReader {
       const [name = ""] = this.#trailerLine.toLowerCase().split(":");
       if (isForwardingHeader(name.trim())) return "forwarding header in trailer";
       this.#isComplete = this.#trailerLine === "";
+      this.#trailers ??= [];
+      if (!this.#isComplete) this.#trailers.push(this.#trailerLine);
       this.#trailerLine = "";
     } else if (byte === CR) this.#trailerCr = true;
     else if (byte < 32 && byte !== 9) return "control character in trailer";

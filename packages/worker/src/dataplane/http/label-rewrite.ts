@@ -3,11 +3,12 @@
  * between services (http-fields.ts), so every function here makes a copy.
  */
 import type { HttpOptions } from "@skein/common/model/http-labels";
-import type { RequestHead } from "./http-head.ts";
+import type { RequestHead, ResponseHead } from "./http-head.ts";
 import { expectsContinue } from "./http-rewrite.ts";
 import type { Http2Headers } from "./http2-headers.ts";
 
-type Headers = NonNullable<HttpOptions["responseHeaders"]>;
+/** Each replaces the fields of its name. An empty value only removes them. */
+export type HeaderChanges = NonNullable<HttpOptions["responseHeaders"]>;
 
 /** The request without `rule`, which is the path prefix that it has matched. */
 export function stripPrefix(head: RequestHead, rule: string): RequestHead {
@@ -49,14 +50,23 @@ export function setBodyLength(head: RequestHead, bytes: number): RequestHead {
 }
 
 /** Also removes them from the list, from which the fields of a trusted proxy are taken. */
-function setRequestFields(head: RequestHead, headers: Headers): RequestHead {
+function setRequestFields(head: RequestHead, headers: HeaderChanges): RequestHead {
   const { fields } = head;
   const list = fields.list.filter(({ lower }) => !isNamed(headers, lower));
   return { ...head, fields: { ...fields, list, forwarded: setLines(fields.forwarded, headers) } };
 }
 
+/** The response with the list of fields that its client gets. */
+export function listResponseHeaders(head: ResponseHead, headers: HeaderChanges): ResponseHead {
+  const kept = head.fields.list.filter(({ lower }) => !isNamed(headers, lower));
+  const added = headers.flatMap(({ name, value }) =>
+    value === "" ? [] : { name, lower: name.toLowerCase(), value },
+  );
+  return { ...head, fields: { ...head.fields, list: [...kept, ...added] } };
+}
+
 /** `head` is the text of a response's head, with its status line and its empty line. */
-export function setResponseHeaders(head: string, headers: Headers): string {
+export function setResponseHeaders(head: string, headers: HeaderChanges): string {
   const start = head.indexOf("\n") + 1;
   return `${head.slice(0, start)}${setLines(head.slice(start, -2), headers)}\r\n`;
 }
@@ -66,11 +76,11 @@ const NOT_ON_OWN_RESPONSES =
   /^(?:content-(?!security-)|location$|expires$|etag$|last-modified$|surrogate-)|cache-control$/i;
 
 /** The headers that also apply to a response of the ingress itself. */
-export function selectOwnResponseHeaders(headers: Headers): Headers {
+export function selectOwnResponseHeaders(headers: HeaderChanges): HeaderChanges {
   return headers.filter(({ name }) => !NOT_ON_OWN_RESPONSES.test(name));
 }
 
-export function setHttp2Headers(sent: Http2Headers, headers: Headers): Http2Headers {
+export function setHttp2Headers(sent: Http2Headers, headers: HeaderChanges): Http2Headers {
   return Object.fromEntries([
     ...Object.entries(sent).filter(([lower]) => !isNamed(headers, lower)),
     ...headers.flatMap(({ name, value }) => (value === "" ? [] : [[name.toLowerCase(), value]])),
@@ -78,7 +88,7 @@ export function setHttp2Headers(sent: Http2Headers, headers: Headers): Http2Head
 }
 
 /** Each of `lines` ends in CRLF. */
-function setLines(lines: string, headers: Headers): string {
+function setLines(lines: string, headers: HeaderChanges): string {
   const names = new Set(headers.map(({ name }) => name.toLowerCase()));
   let text = "";
   for (const line of lines.split("\r\n").slice(0, -1)) {
@@ -88,6 +98,6 @@ function setLines(lines: string, headers: Headers): string {
   return text;
 }
 
-function isNamed(headers: Headers, lower: string): boolean {
+function isNamed(headers: HeaderChanges, lower: string): boolean {
   return headers.some(({ name }) => name.toLowerCase() === lower);
 }

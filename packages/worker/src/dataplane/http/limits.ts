@@ -31,3 +31,10 @@ export const HTTP_QUEUE_MAX = 10_000;
 export const HTTP_QUEUE_WAIT_MS_MAX = 5000;
 /** The leader's probes in progress on one node. A further one is not sent. */
 export const SITE_PROBES_MAX = 32;
+
+/** A shorter response is not compressed. It fits into one packet anyway. */
+export const COMPRESSED_BYTES_MIN = 512;
+/** Threads of libuv that compress at once. Files, DNS and crypto keep the others. */
+export const COMPRESSION_THREADS_MAX = 4;
+/** Bytes of responses that wait to be compressed: less than a tenth of a second of work. */
+export const COMPRESSION_QUEUE_BYTES_MAX = 4 * 1024 * 1024;

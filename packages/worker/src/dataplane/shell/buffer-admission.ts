@@ -10,7 +10,7 @@ import {
   type BufferMeter,
   WAITING_BYTES,
 } from "../../pools/shell/buffer-budget.ts";
-import type { RouteKey } from "../balancer.ts";
+import type { PortRoute, RouteKey } from "../balancer.ts";
 import { buildRejection, type ClientRequest } from "../connections.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
@@ -67,10 +67,10 @@ export class BufferAdmission {
 export class AdmissionTicket {
   /** Empty if no route matches. */
   readonly service: string;
+  readonly route: PortRoute | undefined;
   readonly #admission: BufferAdmission;
   readonly #buffers: BufferBudget;
   readonly #application: Application;
-  readonly #route: RouteKey | undefined;
   #cancelWait: (() => void) | undefined;
   /** Set while the pacer knows the request. */
   #burst: Burst | undefined;
@@ -81,9 +81,8 @@ export class AdmissionTicket {
     this.#admission = admission;
     this.#buffers = admission.deps.buffers;
     this.#application = application;
-    const route = admission.deps.findRoute(publishedPort, request);
-    this.#route = route?.key;
-    this.service = route?.serviceName ?? "";
+    this.route = admission.deps.findRoute(publishedPort, request);
+    this.service = this.route?.serviceName ?? "";
   }
 
   get allowance(): Allowance {
@@ -146,7 +145,7 @@ export class AdmissionTicket {
 
   #ask(): void {
     const { watch, input } = this.#application;
-    if (this.#route !== undefined) watch?.asked(this.#route);
+    if (this.route !== undefined) watch?.asked(this.route.key);
     this.#admission.deps.submit(input);
   }
 

@@ -20,6 +20,7 @@ import type { ProxyAddress, ServerAddress } from "../proxy-header.ts";
 import type { AdmissionTicket, BufferAdmission } from "./buffer-admission.ts";
 import type { AccessLogs } from "./http/access-logs.ts";
 import type { BodyBuffers } from "./http/body-buffer.ts";
+import type { Compressor } from "./http/compressor.ts";
 import type { LoadShedder, LoadShedderDeps } from "./http/load-shedder.ts";
 import type { TaskSession } from "./http/task-session.ts";
 import type { PasswordChecker } from "./passwords/password-thread.ts";
@@ -124,6 +125,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   readonly sessions: HttpConnectionPool<TaskSession>;
   readonly largeHeads: LargeHeadBudget;
   readonly bodies: BodyBuffers;
+  readonly compressor: Compressor;
   readonly now: () => number;
   /** A request is complete. */
   finished(record: AccessLogRecord): void;

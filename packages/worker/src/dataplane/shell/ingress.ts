@@ -27,6 +27,7 @@ import { IngressPolicy } from "../ingress-policy.ts";
 import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
 import { BufferAdmission } from "./buffer-admission.ts";
+import { Compressor } from "./http/compressor.ts";
 import { HttpConnection } from "./http/http-connection.ts";
 import { Http2Connection } from "./http/http2-connection.ts";
 import { LoadShedder, OVERLOADED } from "./http/load-shedder.ts";
@@ -127,6 +128,7 @@ export class Ingress {
       sessions: this.#sessions,
       largeHeads: new LargeHeadBudget(),
       bodies: { directory: deps.bodyDirectory, arriving: new Set(), diskBytes: 0 },
+      compressor: new Compressor(deps.clock, deps.metrics),
       now: () => deps.clock.now(),
       finished: (record) => this.#finished(record),
       countBadRequest: (status) => {

@@ -167,8 +167,10 @@ function isPlain({ ingress }: ServiceRoute): boolean {
     halfCloseTimeoutMs: _halfClose,
     bufferBodyBytes: _buffer,
     usesProxyAddress: _usesProxyAddress,
+    compress = "off",
     ...options
   } = ingress;
+  if (compress !== "off") return false;
   return Object.entries(options).every(([name, value]) => PLAIN.get(name) === value);
 }
 

@@ -9,8 +9,16 @@
  * left. The byte count is what the kernel took, including what is still in the socket's buffer.
  */
 
+import { must } from "@skein/common/assert";
+import type { CompressionMode } from "@skein/common/model/ingress-options";
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
 import { stickyCookieValue } from "../../balancer.ts";
+import {
+  chooseCompressionMode,
+  isTinyBody,
+  planCompression,
+  restoreEntityTags,
+} from "../../http/compression.ts";
 import { mayGoWithPing } from "../../http/early-send.ts";
 import { HttpBodyReader } from "../../http/http-body.ts";
 import { bodyBytes } from "../../http/http-fields.ts";
@@ -28,7 +36,11 @@ import {
   type OwnResponse,
   wantsUpgrade,
 } from "../../http/http-rewrite.ts";
-import { setResponseHeaders } from "../../http/label-rewrite.ts";
+import {
+  type HeaderChanges,
+  listResponseHeaders,
+  setResponseHeaders,
+} from "../../http/label-rewrite.ts";
 import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
@@ -58,6 +70,7 @@ import {
   POOL_RESPONSE_MS_MAX,
   type RejectEffect,
 } from "../upstream.ts";
+import { GzipBody } from "./gzip-body.ts";
 import { OVERLOADED } from "./load-shedder.ts";
 import { RequestBody } from "./request-body.ts";
 import { RequestWatch } from "./request-watch.ts";
@@ -93,6 +106,9 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #liveness: Liveness | undefined;
   #heads = new ResponseHeadReader();
   #responseBody: HttpBodyReader | undefined;
+  #compression: CompressionMode = "off";
+  /** Set if the response's body is compressed. It may outlast the connection to the task. */
+  #gzip: GzipBody | undefined;
   #isHedged = false;
   #hasMissed = false;
   /** The pooled stream that was taken for a request that cannot be retried. At most one is. */
@@ -166,6 +182,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     });
     // The request belongs to its service's log and metrics, even if it never gets a task.
     this.service ||= this.#ticket.service;
+    if (this.#ticket.route) this.#compression = chooseCompressionMode(this.#ticket.route);
     this.#ticket.apply();
   }
 
@@ -234,7 +251,9 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (upstream.conn === this.#reused) this.#reused.reuse();
     if (options.proxyProtocol) upstream.conn.write(encodeProxyHeader(this.origin.client, server));
     const forwarding = describeForwarding(this.origin, peer, options.trustForwarded);
-    this.#body.send(upstream.conn, this.admitted?.head ?? this.head, forwarding);
+    const admitted = this.admitted?.head ?? this.head;
+    const head = this.#compression === "off" ? admitted : restoreEntityTags(admitted);
+    this.#body.send(upstream.conn, head, forwarding);
   }
 
   reject({ code, reason }: RejectEffect): void {
@@ -251,7 +270,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   /** The client took what was queued for it. */
   clientDrained(): void {
-    this.#upstream?.resume();
+    if (this.#gzip === undefined) this.#upstream?.resume();
+    else this.#gzip.clientDrained();
   }
 
   drained(): void {
@@ -329,8 +349,9 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     if (this.#maybeAskOtherVersion(parsed.head)) return true;
     const body = text.slice(end + 4);
     if (bodyBytes(parsed.head.framing) !== body.length) return false;
-    const head = this.#beginResponse(parsed.head, NO_BODY);
-    this.#owner.conn.writeText(head + body);
+    const head = this.#beginResponse(parsed.head, NO_BODY, false);
+    this.#owner.conn.writeText(this.#gzip === undefined ? head + body : head);
+    this.#gzip?.feed(new HttpBodyReader(parsed.head.framing), Buffer.from(body, "latin1"));
     this.#complete(true);
     return true;
   }
@@ -355,11 +376,13 @@ export class HttpExchange implements BackendRequester, ConnEvents {
       if (this.head.minor === 1) conn.writeText(this.#headFor(head, undefined));
       return;
     }
-    this.#forwardBody(rest, this.#beginResponse(head, new HttpBodyReader(head.framing)));
+    const reader = new HttpBodyReader(head.framing);
+    const isTiny = this.#compression !== "off" && isTinyBody(head, rest);
+    this.#forwardBody(rest, this.#beginResponse(head, reader, isTiny));
   }
 
   /** Returns the response head for the client. The request cannot be retried after this. */
-  #beginResponse(head: ResponseHead, body: HttpBodyReader): string {
+  #beginResponse(head: ResponseHead, body: HttpBodyReader, isTiny: boolean): string {
     this.#acceptStatus(head.status);
     this.#respondedAt = this.#owner.context.now();
     this.hasLength = head.framing.kind === "length";
@@ -370,13 +393,31 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#closes = isLast || isRefused || head.framing.kind === "until-close";
     this.#responseBody = body;
     this.#reusable &&= head.minor === 1 && !head.fields.connection.includes("close");
-    return this.#headFor(head, this.#cookie());
+    const changes = this.#compression === "off" ? undefined : this.#negotiate(head, isTiny);
+    return this.#headFor(head, this.#cookie(), changes);
   }
 
-  #headFor(head: ResponseHead, cookie: string | undefined): string {
-    const sent = formatClientResponse(head, { close: this.#closes, cookie });
+  /** Starts to compress the body, if it should be. Returns the changes to the head. */
+  #negotiate(head: ResponseHead, isTiny: boolean): HeaderChanges | undefined {
+    const { context, conn: client } = this.#owner;
+    const { compressor, buffers } = context;
+    const { service } = this;
     const headers = this.admitted?.responseHeaders;
-    const text = headers === undefined ? sent : setResponseHeaders(sent, headers);
+    const response = headers === undefined ? head : listResponseHeaders(head, headers);
+    const mayEncode = (): boolean => !isTiny && compressor.admits(service);
+    const plan = planCompression(this.#compression, this.head, response, mayEncode);
+    if (plan?.encodesBody === true) {
+      const task = must(this.#upstream, "the task of a response");
+      this.#gzip = new GzipBody({ service, client, task, compressor, buffers });
+    }
+    return plan?.changes;
+  }
+
+  #headFor(head: ResponseHead, cookie: string | undefined, changes?: HeaderChanges): string {
+    let text = formatClientResponse(head, { close: this.#closes, cookie });
+    const headers = this.admitted?.responseHeaders;
+    if (headers !== undefined) text = setResponseHeaders(text, headers);
+    if (changes !== undefined) text = setResponseHeaders(text, changes);
     this.headBytes += text.length;
     return text;
   }
@@ -385,12 +426,20 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #forwardBody(bytes: Buffer, head: string): void {
     const reader = this.#responseBody;
     if (reader === undefined || this.#over) return;
+    if (this.#gzip !== undefined) return this.#compressBody(this.#gzip, reader, bytes, head);
     const fed = reader.feed(bytes);
     // The client already has part of the response. Only a reset shows that it is incomplete.
     if ("bad" in fed) return this.#abortResponse();
     const part = fed.consumed === bytes.length ? bytes : bytes.subarray(0, fed.consumed);
     if (!writeHeadAndBody(this.#owner.conn, head, part)) this.#upstream?.pause();
     if (reader.isComplete()) this.#complete(bytes.length === fed.consumed);
+  }
+
+  #compressBody(gzip: GzipBody, reader: HttpBodyReader, bytes: Buffer, head: string): void {
+    if (head !== "") this.#owner.conn.writeText(head);
+    const fed = gzip.feed(reader, bytes);
+    if ("bad" in fed) this.#abortResponse();
+    else if (reader.isComplete()) this.#complete(bytes.length === fed.consumed);
   }
 
   end(): void {
@@ -410,8 +459,15 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const reuse = clean && isSent && isFresh && this.#reusable && this.#mayPool();
     if (reuse && upstream && connect) this.#owner.context.pool.put(connect, upstream);
     else discard(upstream);
+
+    const keep = isRequestComplete && !this.#closes;
+    if (this.#gzip === undefined) return this.#done(keep, sendingMs);
+    this.#gzip.end(this.#responseBody?.listTrailers() ?? [], () => this.#done(keep, sendingMs));
+  }
+
+  #done(keep: boolean, sendingMs: number): void {
     this.#finish(sendingMs);
-    this.#owner.done(isRequestComplete && !this.#closes);
+    this.#owner.done(keep);
   }
 
   /** The connection to the task closed before the response was complete. */
@@ -502,6 +558,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.watch.close();
     this.#attempts.abortAll();
     this.#body.close();
+    this.#gzip?.close();
     this.#ticket?.close(sendingMs);
     const { context } = this.#owner;
     context.forget(this.#id);
