@@ -92,14 +92,14 @@ export async function startWebCluster(
 export async function createWebService(
   cluster: LocalCluster,
   flags: string,
-  { usesTls = true } = {},
+  { usesTls = true, task = TASK } = {},
 ): Promise<number> {
   const port = await findFreePort();
   const tls = usesTls ? " --label skein.tls=site" : "";
   const options = `${flags} -p ${port}:3000${tls} --stop-signal SIGKILL`;
   await cluster.skein(
     ...["service", "create", ...options.split(" ")],
-    ...["web:v1", "node", "-e", TASK, "3000", "0.0.0.0"],
+    ...["web:v1", "node", "-e", task, "3000", "0.0.0.0"],
   );
   return port;
 }
@@ -218,7 +218,10 @@ function configureTraefik({ port, taskPort, pemFile, directory }: ProxySetup): r
   ];
 }
 
-function configureCaddy({ port, taskPort, pemFile, directory }: ProxySetup): readonly string[] {
+export function configureCaddy(
+  { port, taskPort, pemFile, directory }: ProxySetup,
+  directive = "",
+): readonly string[] {
   const text = `{
   admin off
   auto_https off
@@ -234,6 +237,7 @@ https://:${port} {
       roll_disabled
     }
   }
+  ${directive}
   reverse_proxy 127.0.0.1:${taskPort}
 }
 `;

@@ -8,6 +8,8 @@ export interface H2loadSample {
   readonly rate: number;
   /** The CPU time of the processes, per request. */
   readonly cpuMicros: number;
+  /** The mean size of a response's body, as it was sent. */
+  readonly bodyBytes: number;
 }
 
 const SECONDS = 1;
@@ -19,6 +21,7 @@ export interface H2loadOptions {
   readonly connections?: number | undefined;
   /** The open requests of each connection. */
   readonly streams?: number;
+  readonly acceptEncoding?: string | undefined;
 }
 
 /** Browsers choose this one. Left alone, h2load would get AES-256 from some of the proxies. */
@@ -28,11 +31,13 @@ const CIPHER = "--tls13-ciphers=TLS_AES_128_GCM_SHA256";
 export async function runH2load(
   url: string,
   pids: readonly number[],
-  { bodyFile, connections = 8, streams = 4 }: H2loadOptions = {},
+  { bodyFile, connections = 8, streams = 4, acceptEncoding }: H2loadOptions = {},
 ): Promise<H2loadSample> {
   const body = bodyFile === undefined ? [] : ["--data", bodyFile];
   const load = [`--clients=${connections}`, `--max-concurrent-streams=${streams}`, CIPHER];
-  const args = ["--duration", `${SECONDS}`, ...load, ...body];
+  const header =
+    acceptEncoding === undefined ? [] : [`--header=accept-encoding: ${acceptEncoding}`];
+  const args = ["--duration", `${SECONDS}`, ...load, ...body, ...header];
   const before = readCpuMicroseconds(...pids);
   const { stdout } = await promisify(execFile)("h2load", [...args, url], { timeout: TIMEOUT_MS });
   const spent = readCpuMicroseconds(...pids) - before;
@@ -40,5 +45,6 @@ export async function runH2load(
   if (requests === 0 || !stdout.includes("Application protocol: h2")) {
     throw new Error(`Requests to ${url} failed:\n${stdout}`);
   }
-  return { requests, rate: requests / SECONDS, cpuMicros: spent / requests };
+  const bodyBytes = Number(/\((\d+)\) data/.exec(stdout)?.[1]) / requests;
+  return { requests, rate: requests / SECONDS, cpuMicros: spent / requests, bodyBytes };
 }

@@ -22,6 +22,15 @@ connections ask for 1 MB, one response at a time. One client has a single reques
 its rate shows the latency. Traefik has one core, logs to \`/dev/null\`, and reaches the task on
 loopback. Skein's remote path encrypts each byte twice, as that of the two bare relays does.`;
 
+const COMPRESSION_METHOD = `h2load asks for the first 100 kB of Mocha's script for browsers, over
+TLS and HTTP/2, with Chromium's \`Accept-Encoding\`. Skein has the task on the same node, and sends
+gzip. Caddy has \`encode zstd gzip\`, and is also measured with a client that accepts only gzip. Caddy
+has one core, and Skein compresses in threads beside its proxy.
+
+One client has a single request open, and gets every response compressed. 32 open requests are more
+than either can compress at once. Caddy lets them wait, and Skein sends the excess uncompressed, so
+read that rate together with its size.`;
+
 const BALANCING_METHOD = `The requests and the task are those of a browser, above. Two services
 have a replica on each of three workers. One has \`skein.lb.policy=prefer-local\`, and the other the
 default. An h2load at each worker keeps 12 requests open, or 32, of which \`prefer-local\` sends a
@@ -68,6 +77,17 @@ export const NETWORK_BENCHMARKS: Benchmarks = {
       options: { rounds: 7, short: false },
     },
     run: async ({ rounds }) => (await import("./browser.ts")).benchLargeResponses(rounds),
+  },
+  compression: {
+    measures: "A script that the proxy compresses, beside Caddy's `encode`",
+    argument: { counts: "rounds", full: 7, short: 3, max: 15 },
+    needs: ["crun", "caddy", "h2load"],
+    page: {
+      title: "Compression",
+      method: COMPRESSION_METHOD,
+      options: { rounds: 7, short: false },
+    },
+    run: async ({ rounds }) => (await import("./compression.ts")).benchCompression(rounds),
   },
   "browser-paired": {
     measures: "The requests of `browser`, in turns with the last release",
