@@ -24,8 +24,8 @@ loopback. Skein's remote path encrypts each byte twice, as that of the two bare 
 
 const COMPRESSION_METHOD = `h2load asks for the first 100 kB of Mocha's script for browsers, over
 TLS and HTTP/2, with Chromium's \`Accept-Encoding\`. Skein has the task on the same node, and sends
-gzip. Caddy has \`encode zstd gzip\`, and is also measured with a client that accepts only gzip. Caddy
-has one core, and Skein compresses in threads beside its proxy.
+gzip. Caddy has \`encode zstd gzip\`, and is also measured with a client that accepts only gzip.
+Caddy has one core, and Skein compresses in threads beside its proxy.
 
 One client has a single request open, and gets every response compressed. 32 open requests are more
 than either can compress at once. Caddy lets them wait, and Skein sends the excess uncompressed, so

@@ -1,6 +1,6 @@
 /**
  * Decides when a block of a response gets a thread to compress it. A block that is refused is sent
- * uncompressed, so nothing waits for long. The queue absorbs a burst, such as the files of one page.
+ * uncompressed, so nothing waits for long. The queue absorbs a burst, such as a page's files.
  * Under lasting load it stays short, because it would only add delay.
  *
  * Invariants:

@@ -116,13 +116,26 @@ describe("compression of responses", () => {
   });
 
   it("gives a 304 the tag of the client's copy, and Vary", () => {
+    const line = "GET /app.js?v=1 HTTP/1.1";
     const revalidate = (tags: string, ...fields: string[]) =>
-      plan(['ETag: "a"', ...fields], { status: 304, asked: [GZIP, `If-None-Match: ${tags}`] });
+      plan(['ETag: "a"', ...fields], {
+        line,
+        status: 304,
+        asked: [GZIP, `If-None-Match: ${tags}`],
+      });
     const marked = { ...VARY, ...REMOVED, ETag: '"a-skein-gzip"' };
     expect(revalidate('"b", "a-skein-gzip"')).to.deep.equal(marked);
     expect(revalidate('W/"a-skein-gzip"')).to.deep.equal(marked);
     expect(revalidate('"a", "b-skein-gzip"')).to.deep.equal(VARY);
     expect(revalidate('"a"', "Content-Type: image/png")).to.equal(undefined);
+  });
+
+  it("does not replace the cached Vary of a page that it never compresses", () => {
+    expect(plan([], { status: 304 })).to.equal(undefined);
+    expect(plan([], { status: 304, mode: "all" })).to.deep.equal(VARY);
+    expect(plan(["Vary: Origin"], { status: 304 })).to.deep.equal({
+      Vary: "Origin, Accept-Encoding",
+    });
   });
 
   it("gives a task its own tags, but none for a range or for a copy that is of no use (Z3)", () => {

@@ -4,7 +4,7 @@
  * Invariants:
  * Z1. A response that another request could get compressed has `Vary: Accept-Encoding`.
  * Z2. A compressed response never has the strong ETag of the plain one. Its tag has a suffix.
- * Z3. A task gets its own tags back, except in If-Range. So a client that holds part of a compressed
+ * Z3. A task gets its own tags back, except in If-Range. So a client with part of a compressed
  *     response gets the whole response, and never a range of the plain one.
  */
 import type { CompressionMode } from "@skein/common/model/ingress-options";
@@ -32,6 +32,7 @@ const CONDITION_LINE = /^(if|if-match|if-none-match):.*/gim;
 
 const ASSET_TYPE =
   /^(?:(?:text|application)\/(?:x-)?(?:java|ecma)script|text\/css|image\/svg\+xml)$/;
+const ASSET_TARGET = /^[^?]*\.(?:[cm]?js|css|svg)(?:\?|$)/i;
 const TEXT_TYPE = /^text\/|[/+](?:json|xml)$|^application\/(?:x-ndjson|(?:x-)?yaml)$/;
 /** Binary formats of web pages that have no compression of their own. */
 const BINARY_TYPE = /^(?:application\/wasm|font\/[ot]tf|image\/(?:x-icon|vnd\.microsoft\.icon))$/;
@@ -110,9 +111,21 @@ function planNotModified(
     return { changes: [...addVary(fields), ...describeEncoded(fields)], encodesBody: false };
   }
 
-  const isOtherType = has(fields, "content-type") && !hasCompressibleType(mode, fields);
-  if (isOtherType || isExempt(mode, fields)) return undefined;
+  if (!mayRenewCompressible(mode, request, fields) || isExempt(mode, fields)) return undefined;
   return { changes: addVary(fields), encodesBody: false };
+}
+
+/**
+ * The Vary of a 304 replaces the cached one. Some apps omit theirs, so a page that is never
+ * compressed must not get one from us.
+ */
+function mayRenewCompressible(
+  mode: CompressionMode,
+  request: RequestHead,
+  fields: Fields,
+): boolean {
+  if (has(fields, "content-type")) return hasCompressibleType(mode, fields);
+  return mode === "all" || has(fields, "vary") || ASSET_TARGET.test(request.target);
 }
 
 /** True if some request could get the whole of this response compressed. */

@@ -77,7 +77,7 @@ class Rig {
 }
 
 describe("a body that is sent as gzip", () => {
-  it("arrives whole, and up to each pause, however it is cut and whenever the node is busy", async () => {
+  it("arrives up to each pause, however it is cut and whenever the node is busy", async () => {
     const bytes = fc.oneof(fc.nat(300), fc.nat(70_000), fc.constantFrom(32_768, 65_535, 65_536));
     const read = fc.record({ bytes, isBusy: fc.boolean(), pauses: fc.boolean() });
     const property = fc.asyncProperty(fc.array(read, { maxLength: 7 }), async (reads) => {
@@ -106,7 +106,7 @@ describe("a body that is sent as gzip", () => {
     expect((await rig.end()).length).to.be.below(1.2 * gzipSync(TEXT, { level: 5 }).length);
   });
 
-  it("pauses the task for the compressor and for the client, and then holds only a dictionary", async () => {
+  it("pauses the task for the compressor or the client, and holds only a dictionary", async () => {
     const rig = new Rig();
     rig.isClientFull = true;
     let at = 0;
