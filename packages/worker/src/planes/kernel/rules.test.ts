@@ -227,6 +227,8 @@ describe("rules of the kernel plane", () => {
     ["bytes", { protocol: "tcp" }, both],
     ["the proxy address", { usesProxyAddress: true }, both],
     ["HTTP", { protocol: "http" }, []],
+    ["no compression", { compress: "off" }, both],
+    ["compression", { compress: "all" }, []],
     ["a cookie", { stickyCookie: "id" }, []],
     ["another policy", { policy: "least-connections" }, []],
     ["a PROXY header", { proxyProtocol: true }, []],
