@@ -2,8 +2,9 @@ name: shop
 
 x-app: &app
   build: .
-  environment:
-    DATABASE_URL: postgres://postgres:${DB_PASSWORD:?}@db/shop
+  secrets: [db_password]
+  labels:
+    skein.secret-env.DATABASE_URL: postgres://postgres:{db_password}@db/shop
 
 services:
   web:
@@ -31,7 +32,9 @@ services:
     restart: always
     environment:
       POSTGRES_DB: shop
-      POSTGRES_PASSWORD: ${DB_PASSWORD:?}
+    secrets: [db_password]
+    labels:
+      skein.secret-env.POSTGRES_PASSWORD: db_password
     volumes:
       - data:/var/lib/postgresql/data
     healthcheck:
@@ -44,3 +47,6 @@ services:
 
 volumes:
   data:
+
+secrets:
+  db_password: { environment: DB_PASSWORD }

@@ -19,10 +19,6 @@ const CERTIFICATE_SECONDS = 3600;
 const MIGRATION = "CREATE TABLE IF NOT EXISTS orders AS SELECT 1 AS id";
 const LIBRARIES = `${materials.LIBRARIES}:${materials.LIBRARIES}:ro`;
 
-const WITH_SECRET = {
-  services: { web: { secrets: ["payment_key"] } },
-  secrets: { payment_key: { file: "./payment.key" } },
-};
 const PLAIN_YAML = { aliasDuplicateObjects: false };
 
 interface Step {
@@ -73,9 +69,8 @@ describe("daily work on one server", function () {
     await importPostgres();
     await site.startBucket();
     materials.writeApp(site.app, 1, MIGRATION);
-    materials.writeOverride(site.app, WITH_SECRET);
+    materials.writeOverride(site.app, { services: {} });
     write("compose.yml", stringify(parse(SHOP_COMPOSE, { merge: true }), PLAIN_YAML));
-    write("payment.key", "first");
     const output = await laptop(`skein context add shop ssh://root@10.0.0.1 --use
       skein deploy
       skein backup --to s3:https://s3.example/shop --credentials-file s3.env`);
@@ -136,15 +131,14 @@ describe("daily work on one server", function () {
         'PGPASSWORD=${password} psql -h 127.0.0.1 -U postgres -Atc "SELECT 42"' </dev/null || :`);
     await laptop(`printf 'swordfish\\nswordfish\\n' | ${page("Revoke the value")[0]}`);
     write(".env", "DB_PASSWORD=swordfish\n");
-    write("payment.key", "second");
     await laptop(page("Deploy the new value")[0]);
     await expectResponse("version 3, 2 orders");
     expect(await logIn("sesame")).to.include("authentication failed");
     expect(await logIn("swordfish")).to.equal("42\n");
     await laptop(page("Remove the old value")[0]);
-    const names = (await laptop("skein secret ls")).match(/shop_payment_key\S*/g);
-    expect(names).to.deep.equal(["shop_payment_key-2"]);
-    expect(await laptop("! skein secret rm shop_payment_key-2")).to.include("in use");
+    const names = (await laptop("skein secret ls")).match(/shop_db_password\S*/g);
+    expect(names).to.deep.equal(["shop_db_password-2"]);
+    expect(await laptop("! skein secret rm shop_db_password-2")).to.include("in use");
     expect(await laptop("! skein stack rollback shop")).to.include("no longer exists");
     expect(await laptop("! skein service rollback shop_web")).to.include("secret not found");
   });
@@ -161,8 +155,9 @@ describe("daily work on one server", function () {
     write("compose.yml", stringify(compose));
     await laptop(copy);
 
-    for (const { environment } of [compose.services.web, compose.services.migrate]) {
-      environment.DATABASE_URL = environment.DATABASE_URL.replace("@db/", "@db18/");
+    const url = "skein.secret-env.DATABASE_URL";
+    for (const { labels } of [compose.services.web, compose.services.migrate]) {
+      labels[url] = labels[url].replace("@db/", "@db18/");
     }
     compose.services.migrate.depends_on = { db18: compose.services.migrate.depends_on.db };
     write("compose.yml", stringify(compose));

@@ -119,13 +119,11 @@ export function nameOverride(directory: string): Readonly<Record<string, string>
 }
 
 interface Override {
-  readonly secrets?: object;
   readonly services: Readonly<Record<string, ServiceOverride>>;
 }
 
 interface ServiceOverride {
   readonly volumes?: readonly string[];
-  readonly secrets?: readonly string[];
 }
 
 export function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {
