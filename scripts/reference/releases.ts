@@ -66,6 +66,7 @@ export const RELEASES: readonly Release[] = [
       "A deployment fails if it " +
         "[refuses requests](../reference/deployments.md#a-version-that-refuses-requests), " +
         "which only upgraded nodes count",
+      "A deployment counts the requests of its whole run",
       "A network can take the subnet of a removed one",
       "A schedule can name a time zone",
     ],

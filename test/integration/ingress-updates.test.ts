@@ -1,5 +1,11 @@
 /** The ingress while two versions serve, over real sockets. */
-import { createServer, type IncomingHttpHeaders, type RequestListener } from "node:http";
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type RequestListener,
+  type ServerResponse,
+} from "node:http";
+import { setTimeout as pause } from "node:timers/promises";
 import { serviceId } from "@skein/common/ids";
 import { DEFAULT_INGRESS, type IngressOptions } from "@skein/common/model/ingress-options";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
@@ -54,6 +60,42 @@ describe("ingress during an update", function () {
     parseTrafficMetrics(await node(0).scrape()).tasks.find(({ task }) => task === id);
 
   const readEntry = async () => (await node(0).readEntries()).find((it) => it.port === port);
+
+  it("holds requests for a successor, which then has its whole time to respond", async () => {
+    const old = await start(0, (_, response) => response.end());
+    const responses: ServerResponse[] = [];
+    const next = await start(1, (_, response) => responses.push(response));
+    const ingress = { ...DEFAULT_INGRESS, protocol: "http", answerWithinMs: 20_000 } as const;
+    await publish({ ingress, backends: [old.backend()] });
+    const route = (change: Partial<ServiceRoute>) =>
+      node(0).send({ kind: "routes", routes: [{ ...routeTo(port, tasks), ingress, ...change }] });
+    route({ backends: [], hasSuccessor: true });
+    await node(0).scrape();
+
+    const waiting = Promise.all(["GET /a", "POST /b"].map(send));
+    await until(10_000, "both wait", async () => {
+      node(0).skip(200);
+      return (await readEntry())?.stalled === 2;
+    });
+    node(0).skip(25_000);
+    route({ backends: [next.backend()] });
+    await until(10_000, "the successor has both", () => responses.length === 2);
+    await pause(1500);
+    for (const response of responses) response.end("successor");
+    for (const text of await waiting) expect(text).to.match(/200 OK.*successor/s);
+    expect(await readEntry()).to.include({ requests: 2, errors: 0, failed: 0 });
+  });
+
+  it("counts every failed request for the total, also repeats and broken responses", async () => {
+    await start(0, ({ url }, response) => {
+      if (url === "/cut") response.write("a", () => response.socket?.destroy());
+      else response.writeHead(Number(url?.slice(1))).end();
+    });
+    await publish();
+    for (const path of [200, 404, 500, 500, 500]) await send(`GET /${path}`);
+    await send("GET /cut").catch(() => undefined);
+    expect(await readEntry()).to.include({ requests: 6, errors: 4, failed: 1 });
+  });
 
   for (const [at, where] of ["local", "remote"].entries()) {
     it(`counts the responses, stalls and abandoned requests of a ${where} task`, async () => {

@@ -120,3 +120,6 @@ export const DISK_HANG_MS = 2 ** 31 - 1;
 
 /** The threads of libuv in a node's processes. Hung writes can hold more than the usual four. */
 export const NODE_THREAD_POOL = { UV_THREADPOOL_SIZE: "12" } as const;
+
+/** How long after a service's last task has stopped serving its clients wait for a successor. */
+export const SUCCESSOR_WAIT_MS = 60_000;

@@ -52,6 +52,8 @@ const specRolloutSchema = v.object({
   warning: v.exactOptional(v.string()),
   /** The trial of the spec, once a task serves it. */
   trial: v.exactOptional(trialProgressSchema),
+  /** The update stops all tasks first. `waits`: the published ports let their clients wait. */
+  downtime: v.exactOptional(v.picklist(["waits", "fails"])),
 });
 export type SpecRollout = Decoded<typeof specRolloutSchema>;
 

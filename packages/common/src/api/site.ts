@@ -21,6 +21,9 @@ export const entryCountsSchema = v.object({
   ...refusalCounts,
   /** Requests that have waited long for a response, and still wait. No tally has them yet. */
   stalled: count,
+  /** All ended requests, and those that failed, evidence or not. An older worker omits them. */
+  requests: v.exactOptional(count),
+  errors: v.exactOptional(count),
   /** The last five minutes. */
   minutes: requestTallySchema,
   /** The last ten to twenty seconds. */

@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
 import { siteResultSchema } from "../model/site.ts";
+import { requestTallySchema } from "../model/trial.ts";
 import { deploymentFailureSchema } from "../model/stack.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
@@ -237,6 +238,8 @@ export const stackResponseSchema = v.looseObject({
       Failure: v.exactOptional(deploymentFailureSchema),
       /** What the stack's ports and domains answered in the end, if they were watched. */
       Site: v.exactOptional(siteResultSchema),
+      /** The visitors' requests from the start of its deployment to the end of any rollback. */
+      Requests: v.exactOptional(requestTallySchema),
       /** The services whose image or bundle was evicted, so that a rollback is refused. */
       ImagesGone: v.exactOptional(v.array(v.string())),
     }),

@@ -149,6 +149,8 @@ export const FEATURES = {
   ignoredMajority: 18,
   /** A deployment stores refused requests, `isPageProbed`, and the ports of published services. */
   refusals: 18,
+  /** A deployment counts all requests of its run. */
+  requestTotals: 18,
   /** The revision of a partial rollback names what stayed, and has the kept versions. */
   partialRollbacks: 18,
   /** A mount's target may be a path in the project. */

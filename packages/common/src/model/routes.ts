@@ -133,6 +133,8 @@ export const serviceRouteSchema = v.object({
    * worker of an earlier release would treat them as sound. A node merges them into `backends`.
    */
   suspects: v.exactOptional(v.array(backendSchema)),
+  /** No task serves all published ports, but a successor is starting. */
+  hasSuccessor: v.exactOptional(v.literal(true)),
   /** The host-mode ports of one task. Only the task's own node has such a route. */
   hostMode: v.exactOptional(v.literal(true)),
   /** The row holds only the ports of this service, whose own row has the tasks (split-route.ts). */

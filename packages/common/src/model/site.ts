@@ -50,6 +50,8 @@ export const siteReportSchema = v.object({
   entries: v.array(entryReportSchema),
   /** All requests while only the new versions ran, and those to new tasks beside old ones. */
   tried: requestTallySchema,
+  /** All visitors' requests since the deployment began. Since command version 18. */
+  total: v.exactOptional(requestTallySchema),
 });
 export type SiteReport = Decoded<typeof siteReportSchema>;
 

@@ -7,6 +7,7 @@ import type { StackId } from "../ids.ts";
 import { count, type Decoded, flag, id, SHORT_TEXT_MAX, shortText, text } from "../schema.ts";
 import { serviceSpecSchema } from "./service.ts";
 import { siteBaselineSchema, siteReportSchema, siteResultSchema } from "./site.ts";
+import { requestTallySchema } from "./trial.ts";
 
 /** Docker's CLI and ours put this label on the objects of a stack. */
 export const STACK_LABEL = "com.docker.stack.namespace";
@@ -153,6 +154,8 @@ export const stackRevisionSchema = v.object({
   failure: v.exactOptional(deploymentFailureSchema),
   /** Since command version 17. Absent if the site was not watched. */
   site: v.exactOptional(siteResultSchema),
+  /** The visitors' requests during its deployment and any rollback. Since command version 18. */
+  requests: v.exactOptional(requestTallySchema),
 });
 export type StackRevision = Decoded<typeof stackRevisionSchema>;
 

@@ -152,6 +152,10 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["deploymentOutcomes", (command) => command.kind === "update-service" && "undoes" in command],
   ["siteEvidence", usesSiteEvidence],
   ["refusals", usesRefusals],
+  [
+    "requestTotals",
+    (command) => command.kind === "report-deployment" && "total" in (command.observed.site ?? {}),
+  ],
   ["partialRollbacks", (command) => command.kind === "end-release" && "restored" in command],
   ["lostWrites", usesLostWrites],
   ["timeZones", (command) => command.kind === "run-job" && "previous" in command],

@@ -16,7 +16,7 @@ export function drawDeploymentCommand(view: ClusterView, draw: Draw, write: Writ
 
   const end = drawEnd(view, draw, stack);
   if (!hasFeature(view.cluster, "siteEvidence")) return end;
-  const supervised = supervise(draw, stack, end);
+  const supervised = supervise(view, draw, stack, end);
   return drawOverlap(view, draw, stack, end) ?? keepService(view, draw, supervised);
 }
 
@@ -91,10 +91,12 @@ function drawEnd(view: ClusterView, { a, b }: Draw, stack: Stack): End {
   return { ...end, failure: { service: "web", reason: "exit 1", undo }, steps };
 }
 
-function supervise({ a, b, flag }: Draw, { release }: Stack, end: End): Command {
+function supervise(view: ClusterView, { a, b, flag }: Draw, { release }: Stack, end: End): Command {
   if (release !== undefined && a % 3 === 0) {
     const tried = { requests: a + b, failures: b };
-    const site = { stamp: a, since: b, entries: [{ recent: tried, isEnough: flag }], tried };
+    const total = hasFeature(view.cluster, "requestTotals") && { total: tried };
+    const entries = [{ recent: tried, isEnough: flag }];
+    const site = { stamp: a, since: b, entries, tried, ...total };
     const pending = { failure: { service: "web", reason: "exit 1" }, at: b };
     const index = getStepIndex(release) - Number(b % 5 === 0);
     const observed = flag ? { site } : { pending, volumes: [] };

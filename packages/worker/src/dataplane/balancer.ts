@@ -33,6 +33,7 @@ import { resolveHostModeOptions } from "./host-mode.ts";
 import { addRedirectRules, listDomainRules } from "./host-rules.ts";
 import { findCookie } from "./http/http-rewrite.ts";
 import { listRoutedPorts } from "./loopback-ports.ts";
+import { planSuccessorWait, type SuccessorWait } from "./successor-wait.ts";
 
 /** A failed backend is tried last for this long. The time doubles with each further failure. */
 export const EJECT_MIN_MS = 250;
@@ -89,6 +90,9 @@ export interface PortRoute {
   readonly redirectTo?: string;
   /** The least suspect tasks that listen on the target port, sorted by task id. */
   readonly backends: readonly RouteBackend[];
+  /** The leader has announced a task that is starting. Datagrams do not wait for it. */
+  readonly hasSuccessor: boolean;
+  wait: SuccessorWait | undefined;
   /** The join time of each task that is still in slow start. */
   readonly joined: Map<TaskId, Instant>;
   /** The round-robin position: the index of the next backend. */
@@ -135,6 +139,7 @@ export class Balancer {
       const before = previous.get(route.key);
       route.next = resumeAt(before, route) ?? this.#offset % route.backends.length;
       route.trialTurn = before?.trialTurn ?? this.#offset;
+      route.wait = planSuccessorWait(now, before, route);
       recordJoinTimes(before, route, now);
       this.#routes.set(route.key, route);
     }
@@ -418,9 +423,10 @@ function portRoutes(
       const { port } = entry;
       const backends = selectBackendsForPort(sorted, transport, entry.targetPort);
       const before = found.get(port) ?? [];
-      const service = { transport, serviceId, serviceName, isHostMode };
+      const hasSuccessor = route.hasSuccessor === true && transport === "tcp";
+      const service = { transport, serviceId, serviceName, isHostMode, hasSuccessor };
       const trialPart = backends.filter(({ trial }) => trial).length / (backends.length || 1);
-      const state = { joined: new Map(), next: 0, trialTurn: 0 };
+      const state = { joined: new Map(), next: 0, trialTurn: 0, wait: undefined };
       const portRoute = { backends, trialPart, ...state, ...service, ...entry };
       if (before.length === 0) found.set(port, [portRoute]);
       else if (transport === "tcp" && before.every((other) => canSharePort(other, portRoute)))

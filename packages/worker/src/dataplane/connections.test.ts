@@ -1,4 +1,5 @@
 import { nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
+import { SUCCESSOR_WAIT_MS } from "@skein/common/limits";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import * as fc from "fast-check";
@@ -49,6 +50,59 @@ describe("client connections and suspect backends", () => {
     port.accept(1);
     expect(port.after(2 * CONNECT_HEDGE_DELAY_MS)).to.deep.equal([]);
     expect(port.table("a", "down")).to.deep.equal(["connect 1.2 a"]);
+  });
+});
+
+describe("client connections and a successor", () => {
+  function restart(): Port {
+    const port = new Port("old");
+    port.after(600_000);
+    port.hasSuccessor = true;
+    port.table();
+    port.accept(1);
+    return port;
+  }
+
+  it("wait until it serves", () => {
+    const port = restart();
+    expect(port.after(SUCCESSOR_WAIT_MS - 1000)).to.deep.equal([]);
+    port.hasSuccessor = false;
+    expect(port.table("new")).to.deep.equal(["connect 1.1 new"]);
+  });
+
+  it("wait no longer than a minute after the last task, whatever tables follow (W1)", () => {
+    const port = restart();
+    port.after(SUCCESSOR_WAIT_MS - 1000);
+    port.table();
+    expect(port.accept(2)).to.deep.equal([]);
+    expect(port.after(2000).join()).to.match(/^reject 1 .*reject 2/);
+    expect(port.accept(3).join()).to.include("reject 3");
+  });
+
+  it("wait as after a crash once it is no longer announced (W2)", () => {
+    const port = restart();
+    port.after(20_000);
+    port.hasSuccessor = false;
+    expect([...port.table(), ...port.after(BACKEND_WAIT_MS - 500)]).to.deep.equal([]);
+    port.table();
+    expect(port.after(1000).join()).to.include("reject 1");
+  });
+
+  it("go on waiting if a rollback announces another", () => {
+    const port = restart();
+    for (const hasSuccessor of [false, true]) {
+      port.hasSuccessor = hasSuccessor;
+      expect([...port.table(), ...port.after(BACKEND_WAIT_MS - 500)]).to.deep.equal([]);
+    }
+    expect(port.after(30_000)).to.deep.equal([]);
+  });
+
+  it("do not wait for it if this node has never had a task for the route", () => {
+    const port = new Port();
+    port.hasSuccessor = true;
+    port.table();
+    port.accept(1);
+    expect(port.after(BACKEND_WAIT_MS + 500).join()).to.include("reject 1");
   });
 });
 
@@ -351,6 +405,7 @@ class Port {
   readonly closedTasks = new Set<TaskId>();
   readonly connections: ProxyConnections;
   now = instant(0);
+  hasSuccessor = false;
 
   constructor(...tasks: readonly string[]) {
     this.connections = new ProxyConnections(this.balancer, this.meters, (_now, pick) => {
@@ -383,7 +438,8 @@ class Port {
       address: "10.65.0.1",
     }));
     const ports = [{ publishedPort: 80, targetPort: 3000 }];
-    this.balancer.replace([{ serviceId: serviceId("s"), name: "web", ports, backends }], this.now);
+    const route = { serviceId: serviceId("s"), name: "web", ports, backends };
+    this.balancer.replace([this.hasSuccessor ? { ...route, hasSuccessor: true } : route], this.now);
     return this.text(this.connections.tableChanged(this.now));
   }
 

@@ -10,9 +10,9 @@
  * C1. No client data is consumed before a backend responds, so every attempt can be retried.
  * C2. A round tries each backend once. After CONNECT_HEDGE_DELAY_MS without a response, the next is
  *     tried in parallel. Rounds repeat until BACKEND_WAIT_MS after the port's last task failed;
- *     only then is the client rejected (BUSY_BACKEND_WAIT_MS if the tasks are busy). A change of
- *     the table starts a round at once, and a client whose attempts are all slow tries a new
- *     backend in parallel.
+ *     only then is the client rejected. They repeat for longer if the tasks are busy, or if a
+ *     successor is starting (successor-wait.ts). A change of the table starts a round at once, and
+ *     a client whose attempts are all slow tries a new backend in parallel.
  * C3. A response to an aborted attempt is ignored.
  * C4. A port's units, and its waiting units, are limited in number. Any excess is rejected.
  * C5. An active unit is retried (`lost`) only within a budget, so that a service that fails every
@@ -435,8 +435,9 @@ export class ProxyConnections {
     if (this.#active.get(pending.id) !== undefined) return this.stopConnecting(pending.id); // C6
     const usage = this.#usage.get(pending.route);
     usage.downSince ??= now;
-    const isBusy = this.#balancer.route(pending.route)?.backends[0]?.suspect === "busy";
-    const until = later(usage.downSince, isBusy ? BUSY_BACKEND_WAIT_MS : BACKEND_WAIT_MS);
+    const route = this.#balancer.route(pending.route);
+    const waitMs = route?.backends[0]?.suspect === "busy" ? BUSY_BACKEND_WAIT_MS : BACKEND_WAIT_MS;
+    const until = Math.max(later(usage.downSince, waitMs), route?.wait?.until ?? 0);
     const isExpired = now >= until || usage.waiting >= PORT_WAITING_MAX;
     if (isExpired) return this.#rejectUnavailable(pending);
     pending.tried = undefined;

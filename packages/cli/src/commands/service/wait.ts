@@ -18,7 +18,7 @@ import type { CrashWatch } from "./crash-watch.ts";
 import { waitForLastOutput } from "./last-output.ts";
 import { PortHint } from "./port-hint.ts";
 import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
-import { formatTrialProgress, TrialNotices } from "./trial-notices.ts";
+import { formatTrialProgress, RolloutNotices } from "./rollout-notices.ts";
 import { fetchPublishedHost, formatServiceUrls } from "./urls.ts";
 import { WaitReasons } from "./wait-reasons.ts";
 
@@ -94,7 +94,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
   const watch = new RolloutWatch(options, options.startedAt ?? performance.now());
   const reasons = new WaitReasons(name);
   const portHint = new PortHint(name, options.portHint);
-  const trial = new TrialNotices(name);
+  const notices = new RolloutNotices(name);
   const reviewCrashes = createCrashReview(options);
   try {
     for (;;) {
@@ -108,7 +108,7 @@ export async function waitForService(options: ConvergeOptions): Promise<Converge
       if (kind === "superseded") throw new SupersededError(name);
       if (port === "wrong") return { text: "starting" };
       if (kind === "failed") return await failWithOutput(options, result, explained);
-      if (!options.quiet) printNotices(progress, trial.check(rollout.trial));
+      if (!options.quiet) printNotices(progress, notices.check(rollout));
       if (kind === "complete") return await describeResult(options, rollout, explained, progress);
       const line = formatProgress(result, explained);
       if (kind === "timed-out") {

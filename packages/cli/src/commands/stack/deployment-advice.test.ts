@@ -39,13 +39,14 @@ const FAILURES: readonly Case[] = [
   [
     "everything went back, so a rollback would do nothing",
     { undo: [BACK, { service: "new", action: "removed" }], cause: "trial" },
-    { site: ANSWERS },
+    { site: ANSWERS, requests: { requests: 412, failures: 38 } },
     [
       "Cannot",
       "Stack s was rolled back:",
       BACK_LINE,
       "  new was new, and is removed",
       "The site answers: 0 of 8 requests failed.",
+      "During the whole deployment, 38 of 412 requests failed.",
       `${ANYWAY} for worker.`,
     ],
   ],

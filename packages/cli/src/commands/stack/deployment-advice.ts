@@ -2,6 +2,7 @@
 import type { ApiService } from "@skein/common/api/objects";
 import type { SiteResult } from "@skein/common/model/site";
 import type { DeploymentFailure, UndoRow } from "@skein/common/model/stack";
+import type { RequestTally } from "@skein/common/model/trial";
 import { compareNames } from "../../output/order.ts";
 import { getServiceName } from "../shared/requests.ts";
 
@@ -13,6 +14,7 @@ export interface FailedDeployment {
   /** The last good revision. Absent if there is none, or if this command changed nothing. */
   readonly target?: number | undefined;
   readonly site?: SiteResult | undefined;
+  readonly requests?: RequestTally | undefined;
   /** The services that the deployment changed. Only read if it had no automatic rollback. */
   readonly changed?: readonly ApiService[];
   /** Why a service has not come up on its previous version. */
@@ -37,6 +39,7 @@ export function describeFailure(failed: FailedDeployment): readonly string[] {
     headline,
     ...(failure.undo ? describeRollback(failed, failure.undo) : describeStopped(failed)),
     !isSiteFirst && siteLine,
+    describeRequests(failed.requests),
     end === "supervised" && "The cluster has not finished, so this may change. Run: skein status",
     ...(failure.undo ? adviseAfterRollback(failed, failure.undo) : adviseWhenStopped(failed)),
     adviseOnMonitor(failure),
@@ -48,6 +51,12 @@ function describeSite(site: SiteResult | undefined): string {
   if (site?.state === "answers") return `The site answers: ${site.seen}.`;
   if (site?.state === "fails") return `The site is down: ${site.seen}.`;
   return "Skein cannot tell whether the site is down. Check it now.";
+}
+
+/** Undefined if the site had no visitors, or was not watched. */
+export function describeRequests(total: RequestTally | undefined): string | undefined {
+  if (!total?.requests) return undefined;
+  return `During the whole deployment, ${total.failures} of ${total.requests} requests failed.`;
 }
 
 function describeRollback(failed: FailedDeployment, rows: readonly UndoRow[]): readonly Line[] {

@@ -1,6 +1,7 @@
 /** Waits for a stack's deployment and any automatic rollback, and reports how they ended. */
 import type { ApiService } from "@skein/common/api/objects";
 import type { DeployedStack, StackResponse } from "@skein/common/api/skein-responses";
+import type { SiteResult } from "@skein/common/model/site";
 import { type DeploymentFailure, STACK_LABEL } from "@skein/common/model/stack";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -11,7 +12,12 @@ import { ConvergeError, SupersededError } from "../service/wait.ts";
 import { getServiceName, toCommandError } from "../shared/requests.ts";
 import { CommandError, printNotice } from "../shared/target.ts";
 import { type StackWaitOptions, waitForServices } from "./converge-all.ts";
-import { describeFailure, describeSuccess, type FailedDeployment } from "./deployment-advice.ts";
+import {
+  describeFailure,
+  describeRequests,
+  describeSuccess,
+  type FailedDeployment,
+} from "./deployment-advice.ts";
 import { fetchHasHealthCheck } from "./health-check.ts";
 import { findRevision, isReplaced, type RolloutsEnd } from "./outcome-watch.ts";
 import { type PolledStack, waitForOutcome } from "./wait-outcome.ts";
@@ -121,9 +127,16 @@ function toSeenFailure({ failed }: ConvergeError, recorded?: DeploymentFailure):
 }
 
 async function reportSuccess(wait: DeploymentWait, { state, wasOpen }: PolledStack): Promise<void> {
-  const site = findRevision(state, wait.response.Revision)?.Site;
   // If this command changed nothing, the result is that of an earlier one.
-  if (site === undefined || !(wasOpen || hasChanges(wait))) return;
+  if (!(wasOpen || hasChanges(wait))) return;
+
+  const { Site: site, Requests: requests } = findRevision(state, wait.response.Revision) ?? {};
+  if (site !== undefined) await reportSite(wait, site);
+  const total = describeRequests(requests);
+  if (total !== undefined && (requests?.failures || !wait.quiet)) printNotice(total);
+}
+
+async function reportSite(wait: DeploymentWait, site: SiteResult): Promise<void> {
   if (site.state === "answers" && wait.quiet) return;
 
   const changed = site.state === "unseen" ? await fetchChanged(wait) : [];
@@ -186,7 +199,7 @@ async function readOutcome(
   const state: StackResponse = polled?.state ?? { Revisions: [] };
   if (isReplaced(state, number)) return { end: "replaced" };
 
-  const site = findRevision(state, number)?.Site;
+  const { Site: site, Requests: requests } = findRevision(state, number) ?? {};
   const target = state.Revisions.findLast(
     (row) => row.Number < number && !row.Abandoned && !row.Failure,
   )?.Number;
@@ -194,15 +207,15 @@ async function readOutcome(
   if (undo === undefined) {
     // If this command changed nothing, a rollback would undo an earlier one.
     const undone = hasChanges(wait) ? target : undefined;
-    return { site, end, target: undone, changed: await fetchChanged(wait) };
+    return { site, requests, end, target: undone, changed: await fetchChanged(wait) };
   }
-  if (end !== undefined) return { site, end, target };
+  if (end !== undefined) return { site, requests, end, target };
 
   // The supervision also ends if the previous version fails.
   const names = undo.filter(({ action }) => action === "returned").map(({ service }) => service);
   const options = { ...wait, digests: undefined };
   const stuck = await waitForServices(wait.api, names, options).catch(toFailure);
-  return { site, target, stuck: stuck?.message.split("\n")[0] };
+  return { site, requests, target, stuck: stuck?.message.split("\n")[0] };
 }
 
 function hasChanges({ response }: DeploymentWait): boolean {

@@ -45,7 +45,7 @@ export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
     ...(mayRollBack(stack) && { MayReturn: true }),
     ...(isSupervised(stack) && { Supervised: true }),
     Revisions: stack.revisions.map(
-      ({ number, at, note, started, compose, files, abandoned, outcome, failure, site }) => ({
+      ({ number, at, note, started, compose, files, abandoned, outcome, failure, ...seen }) => ({
         Number: number,
         At: formatWallTime(at),
         Note: note,
@@ -56,7 +56,8 @@ export function stackToJson(view: ClusterView, stack: Stack): StackResponse {
         ...(abandoned && { Abandoned: true }),
         ...(outcome && { Outcome: outcome }),
         ...(failure && { Failure: failure }),
-        ...(site && { Site: site }),
+        ...(seen.site && { Site: seen.site }),
+        ...(seen.requests && { Requests: seen.requests }),
         ...describeGone(compose),
       }),
     ),

@@ -1,4 +1,4 @@
-import type { ProbeOutcome } from "@skein/common/api/site";
+import type { EntryCounts, ProbeOutcome } from "@skein/common/api/site";
 import type { SiteEntry } from "@skein/common/model/site";
 import { isSupervised } from "@skein/common/model/stack";
 import { expect } from "chai";
@@ -21,10 +21,14 @@ interface Case {
   readonly redirects?: true;
   /** What a probe of the new version gets, by the seconds since the deployment. */
   readonly respond: (seconds: number) => ProbeOutcome;
+  /** A node's counters. */
+  readonly count?: (seconds: number) => EntryCounts[];
+  readonly leaderChangesAt?: number;
 }
 
 /** Replaces the only task of a site without visitors. */
-function deploy({ entries = [QUIET], update = {}, redirects, respond }: Case) {
+function deploy(given: Case) {
+  const { entries = [QUIET], update = {}, redirects, respond, count, leaderChangesAt } = given;
   const stack = new SmallStack();
   const web = { ports: ["80:80"], deploy: { update_config: update } };
   stack.deploy({ web: program(1, web) });
@@ -32,13 +36,14 @@ function deploy({ entries = [QUIET], update = {}, redirects, respond }: Case) {
   stack.siteEntries = entries;
   stack.deploy({ web: program(2, web) });
 
-  const watcher = new DeploymentWatcher();
+  let watcher = new DeploymentWatcher();
   let seconds = 0;
   let probed = 0;
   for (; stack.view.stacks.list().some(isSupervised) && seconds < 600; seconds += 0.5) {
+    if (seconds === leaderChangesAt) watcher = new DeploymentWatcher();
     const { commands, probes } = watcher.poll(stack.context, {
       tasks: new Map(),
-      entries: new Map(),
+      entries: new Map([["w1", count?.(seconds) ?? []]]),
     });
     for (const command of commands) stack.apply(command);
     const page = stack.versions("web") === "v1" ? "answered" : respond(seconds);
@@ -54,8 +59,36 @@ function deploy({ entries = [QUIET], update = {}, redirects, respond }: Case) {
     probed,
     site,
     failure,
+    totals: stack.revisions.map(({ requests }) => requests),
   };
 }
+
+describe("the requests of a whole deployment", () => {
+  /** Two requests a second. Those from the 2nd to the 7th second fail, but are no evidence. */
+  function count(seconds: number): EntryCounts[] {
+    const none = { requests: 0, failures: 0 };
+    const errors = 1000 + 2 * Math.min(Math.max(seconds - 2, 0), 5);
+    const row = { port: 80, answered: 0, failed: 0, stalled: 0, minutes: none, seconds: none };
+    const counts = { ...row, requests: 5000 + 2 * seconds, errors };
+    return ["s_web", "other_web"].map((service) => ({ ...counts, service }));
+  }
+
+  it("include the failures that the verdict has forgotten, also after a change of leader", () => {
+    const { summary, totals } = deploy({ respond: () => "answered", count, leaderChangesAt: 10 });
+    expect(summary).to.equal("succeeded answers v2");
+    expect(totals[1]?.failures).to.equal(10);
+    expect(totals[1]?.requests).to.be.within(30, 40);
+  });
+
+  it("go on through a rollback, and belong to the failed revision alone", () => {
+    const countAll = (seconds: number) =>
+      count(seconds).map((row) => ({ ...row, errors: row.requests ?? 0 }));
+    const { summary, seconds, totals } = deploy({ respond: () => "failed", count: countAll });
+    expect(summary).to.equal("failed answers v1");
+    const failures = 2 * seconds - 1;
+    expect(totals).to.deep.equal([undefined, { requests: failures, failures }, undefined]);
+  });
+});
 
 describe("the verdict on a site", () => {
   it("passes a version that answers, at the end of its trial", () => {

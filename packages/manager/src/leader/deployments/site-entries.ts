@@ -45,7 +45,7 @@ function isSameEntry(a: EntryAddress, b: EntryAddress): boolean {
   return a.port === b.port && a.host === b.host;
 }
 
-function listStackServices(view: ClusterView, { name }: StackName): readonly Service[] {
+export function listStackServices(view: ClusterView, { name }: StackName): readonly Service[] {
   return listActiveServices(view).filter(
     ({ spec }) => spec.labels[STACK_LABEL] === name && !isScaledToZero(spec),
   );

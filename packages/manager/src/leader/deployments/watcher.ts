@@ -13,6 +13,7 @@ import { type Counters, needsEvidence, TrialCounter } from "../orchestrator/tria
 import { failsMostly, weighRefusals } from "../orchestrator/trial-evidence.ts";
 import { type DeploymentState, type ObserverContext, observeDeployment } from "./observe.ts";
 import { listUncheckedServices } from "./obstacles.ts";
+import { RequestTotal } from "./request-total.ts";
 import { type SiteProbeOrder, SiteWatcher } from "./site-watcher.ts";
 import { buildReport } from "./stored.ts";
 
@@ -40,6 +41,9 @@ export interface WatchEffects {
 
 interface Watch {
   readonly index: number;
+  /** Its rollback has another `index`, but continues the total. */
+  readonly deployment: number;
+  readonly total: RequestTotal;
   readonly site: SiteWatcher;
   reportAt: number;
   checksVolumes: boolean;
@@ -74,6 +78,8 @@ export class DeploymentWatcher {
       const known = earlier.get(stack.id);
       const fresh = {
         index,
+        deployment: state.deployment.index,
+        total: known?.deployment === state.deployment.index ? known.total : new RequestTotal(),
         site: new SiteWatcher(this.#trials),
         reportAt: 0,
         checksVolumes: false,
@@ -93,7 +99,8 @@ function watchSite(
   counts: NodeCounts,
   effects: WatchEffects,
 ): void {
-  const { report, probes } = watch.site.poll(state, counts.entries);
+  const { report: evidence, probes } = watch.site.poll(state, counts.entries);
+  const report = { ...evidence, ...watch.total.poll(state, counts.entries) };
   effects.probes.push(...probes);
   if (!needsReport(state, watch, report)) return;
   watch.reportAt = state.now + REPORT_MS;
@@ -108,7 +115,7 @@ function needsReport(
   const stored = deployment.observed?.site;
   if (report.entries.length === 0 || isDeepEqual(report, stored)) return false;
   if (report.stamp !== stored?.stamp || report.since !== stored.since) return true;
-  if (now >= watch.reportAt) return true;
+  if (now >= watch.reportAt || report.total?.failures !== stored.total?.failures) return true;
   return report.entries.some((entry, at) => mayChangeVerdict(entry, stored.entries[at]));
 }
 

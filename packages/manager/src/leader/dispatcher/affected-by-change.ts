@@ -13,6 +13,7 @@ import { mayChangeOwner } from "../volumes/sets/holds.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { ignoresStopSignal } from "./last-tasks.ts";
 import { getTaskRoutingRole } from "./routes.ts";
+import { isStarting } from "./starting-tasks.ts";
 import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";
 
 /** Callbacks that tell the dispatcher what is affected. */
@@ -129,7 +130,9 @@ function routeFingerprint(task: Task | undefined): string {
   if (task === undefined) return "";
   const { status, nodeId: on, address } = task;
   const role = ignoresStopSignal(task) ? "ignores-stop" : getTaskRoutingRole(task);
-  return role === "none" ? "" : `${role} ${on} ${address} ${status.listens?.join() ?? ""}`;
+  const start = isStarting(task) ? `starting ${on} ${status.error}` : "";
+  if (role === "none") return start;
+  return `${role} ${on} ${address} ${status.listens?.join() ?? ""} ${start}`;
 }
 
 function nodeChanged(

@@ -32,7 +32,7 @@ import {
 import type { PortSpec, Service } from "@skein/common/model/service";
 import { splitRoute, toPortsRowId, toRowServiceId } from "@skein/common/model/split-route";
 import { STACK_LABEL } from "@skein/common/model/stack";
-import type { Task } from "@skein/common/model/task";
+import { hasWarningCode, type Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { expandTemplate } from "@skein/common/model/template";
 import { listAcmeHosts, readAccountThumbprint } from "../../acme/records.ts";
@@ -43,6 +43,7 @@ import { isOnTrial } from "../orchestrator/trial.ts";
 import { matchLocalPorts } from "../scheduler/joined-ports.ts";
 import type { TableSource } from "./broadcast-table.ts";
 import { isListedUntilKill } from "./last-tasks.ts";
+import { hasStartingSuccessor } from "./starting-tasks.ts";
 import { isStoppedWithNode, mayBootWithoutLeader } from "./stopped-tasks.ts";
 
 export const routeTable: TableSource<ServiceId, ServiceRoute> = {
@@ -92,7 +93,14 @@ function buildRoute(view: ClusterView, service: Service): ServiceRoute | undefin
     backends: as(serving, "backend"),
     ...(expected.length === 0 ? {} : { expected }),
     ...(suspects.length === 0 ? {} : { suspects }),
+    ...(hasPorts && awaitsSuccessor(view, service, serving) && { hasSuccessor: true }),
   };
+}
+
+function awaitsSuccessor(view: ClusterView, service: Service, tasks: readonly Task[]): boolean {
+  const servesAllPorts = (task: Task): boolean =>
+    resolveRouteRole(view, task) === "backend" && !hasWarningCode(task.status, "partly-listening");
+  return !tasks.some(servesAllPorts) && hasStartingSuccessor(view, service);
 }
 
 /** Each node adds its own host-mode ports. It needs only the service's options for them. */

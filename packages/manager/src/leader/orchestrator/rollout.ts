@@ -24,6 +24,7 @@ import {
 } from "./dependencies.ts";
 import { describeFailedUpdate, getSlotsRollout } from "./rollout-spec.ts";
 import { describeTrial } from "./trial.ts";
+import { getUpdateConfig, isUpdateRunning } from "./update-config.ts";
 import { describeFailedTask } from "./update-phase.ts";
 
 interface Context {
@@ -46,11 +47,29 @@ function decideRollout(context: Context, service: Service, ignoresHeld = false):
   context.visited.add(service);
   const held = ignoresHeld ? undefined : service.held;
   const trial = describeTrial(context.view, service, context.now);
-  const current = { ...decideCurrent(context, service), ...(trial && { trial }) };
+  const rollout = decideCurrent(context, service);
+  const downtime = findDowntime(context.view, service, rollout.desired);
+  const current = { ...rollout, ...(trial && { trial }), ...(downtime && { downtime }) };
   const request =
     held === undefined ? findRollback(context.view, service) : checkHeld(context, service, held);
   if (request === undefined) return current;
   return { ...request, desired: current.desired, ready: 0, completed: 0, current };
+}
+
+/** Undefined if some task serves throughout the update, or if no client can notice it. */
+function findDowntime(
+  view: ClusterView,
+  service: Service,
+  desired: number,
+): SpecRollout["downtime"] {
+  const { order, parallelism } = getUpdateConfig(service);
+  const stopsAll = order === "stop-first" && desired > 0 && desired <= (parallelism || desired);
+  if (!stopsAll || !isUpdateRunning(service) || service.job !== undefined) return undefined;
+
+  const { ports } = service;
+  if (ports.some(({ mode, protocol }) => mode === "ingress" && protocol === "tcp")) return "waits";
+  const listens = view.tasksOfService(service.id).some(({ status }) => status.listens?.length);
+  return listens || ports.length > 0 ? "fails" : undefined;
 }
 
 type Outcome = Omit<SpecRollout, "desired" | "ready" | "completed">;

@@ -60,14 +60,15 @@ export const applyEndRelease: CommandHandler<"end-release"> = (draft, command) =
   return draft.accept(command.stackId);
 };
 
-function recordOutcome(row: StackRevision, { rollback }: Deployment, command: End): StackRevision {
+function recordOutcome(row: StackRevision, deployment: Deployment, command: End): StackRevision {
   const { failure } = command;
-  const site = command.site && { site: command.site };
-  if (failure) return { ...row, outcome: "failed", failure, ...site };
-  if (rollback) return { ...row, ...site };
+  const requests = deployment.observed?.site?.total;
+  const seen = { ...(command.site && { site: command.site }), ...(requests && { requests }) };
+  if (failure) return { ...row, outcome: "failed", failure, ...seen };
+  if (deployment.rollback) return { ...row, ...seen };
 
   const { failure: _earlier, site: _stale, ...revision } = row;
-  return { ...revision, outcome: "succeeded", ...site };
+  return { ...revision, outcome: "succeeded", ...seen };
 }
 
 /** Going back or forward adds a revision, as a rollback does, so the last one is in effect. */
@@ -115,7 +116,7 @@ function buildNextRevision(
   const stayed = undo.filter(({ action }) => action === "stayed").map(({ service }) => service);
   if (!target || stayed.length === undo.length) return undefined;
 
-  const { site: _site, rolledBackTo: _manual, ...copy } = target;
+  const { site: _site, requests: _requests, rolledBackTo: _manual, ...copy } = target;
   const note = formatRollbackNote(`returned to ${target.number}`, recordsPartial ? stayed : []);
   return { ...copy, ...restored, note, outcome: "returned" };
 }

@@ -35,6 +35,8 @@ interface Entry {
   unroutedAt: number | undefined;
   /** A task has responded in HTTP. */
   hasResponse: boolean;
+  /** Every request that has ended, and those of them that failed. */
+  readonly ended: { requests: number; errors: number };
   lastGoodHost: string | undefined;
 }
 
@@ -120,6 +122,14 @@ export class EntryEvidence {
     this.#evidence.release(watched);
   }
 
+  /** Counts a request of the route, also one that is no evidence. */
+  count(route: RouteKey, hasFailed: boolean): void {
+    const ended = this.#byRoute.get(route)?.ended;
+    if (ended === undefined) return;
+    ended.requests += 1;
+    if (hasFailed) ended.errors += 1;
+  }
+
   /** Call it about once a second. */
   tick(now: number): void {
     this.#evidence.tick(now);
@@ -135,7 +145,8 @@ export class EntryEvidence {
     this.#forgetUnrouted(now);
     const totals = this.#evidence.read(now);
 
-    return [...this.#entries.values()].flatMap(({ key, name, marks, route, hasResponse }) => {
+    return [...this.#entries.values()].flatMap((entry) => {
+      const { key, name, marks, route, hasResponse, ended } = entry;
       const counts = totals.get(key);
       // A client's request proves nothing: scanners send HTTP to databases too.
       const isHttp = hasResponse || route.options.protocol === "http";
@@ -144,7 +155,7 @@ export class EntryEvidence {
       const { answered, failed, denied, missing, stalled } = counts;
       const minutes = tallySince(now - ENTRY_HISTORY_MS + INTERVAL_MS, marks, counts);
       const seconds = tallySince(now - INTERVAL_MS, marks, counts);
-      return [{ answered, failed, denied, missing, stalled, minutes, seconds, ...name }];
+      return [{ answered, failed, denied, missing, stalled, minutes, seconds, ...ended, ...name }];
     });
   }
 
@@ -161,6 +172,7 @@ export class EntryEvidence {
       route,
       unroutedAt: undefined,
       hasResponse: false,
+      ended: { requests: 0, errors: 0 },
       lastGoodHost: undefined,
     };
     entry.route = route;

@@ -105,7 +105,7 @@ export class RequestEvidence {
 
   /** The client has left. If that is no failure, the request stays open until `release`. */
   clientLeft(now: number, request: WatchedRequest): void {
-    if (now - request.sentAt >= GIVEN_UP_AFTER_MS) this.failed(now, request);
+    if (hasGivenUp(now, request)) this.failed(now, request);
   }
 
   /** The request no longer waits. This alone is no evidence. */
@@ -158,6 +158,10 @@ export class RequestEvidence {
     }
     return isRepeat;
   }
+}
+
+export function hasGivenUp(leftAt: number, { sentAt }: WatchedRequest): boolean {
+  return leftAt - sentAt >= GIVEN_UP_AFTER_MS;
 }
 
 /** True for a 503 that is no evidence, because the request's task has only just begun to serve. */

@@ -23,7 +23,7 @@ export interface Application {
   readonly input: { readonly kind: "asked" } & ClientRequest;
   readonly applicant: Pick<BackendRequester, "reject">;
   /** Learns when the wait here is over. A request that the node refuses is no evidence. */
-  readonly watch?: { asked(route: RouteKey): void };
+  readonly watch?: Record<"routed" | "asked", (route: RouteKey) => void>;
   /** A wait here does not count against the task's time to respond. */
   readonly timer?: { restartTimeout(): void };
   /** Counts what is buffered for the client. */
@@ -83,6 +83,7 @@ export class AdmissionTicket {
     this.#application = application;
     this.route = admission.deps.findRoute(publishedPort, request);
     this.service = this.route?.serviceName ?? "";
+    if (this.route !== undefined) application.watch?.routed(this.route.key);
   }
 
   get allowance(): Allowance {

@@ -372,7 +372,7 @@ export class GrpcCall implements BackendRequester {
     const context = this.#context;
     this.#client.resume();
     this.#releaseTask(isReusable);
-    this.#watch.close();
+    this.#watch.close(this.#status);
     this.#attempts.abortAll();
     this.#ticket?.close();
     context.forget(this.#id);

@@ -247,6 +247,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const options = context.options(this.service);
     if (!mayReachTask(options, this)) return this.fail(503, NOT_ADMITTED);
 
+    this.#owner.restartTimeout(); // The wait for a task does not count against it.
     this.watch.accepted(upstream.conn, upstream.connect);
     if (upstream.conn === this.#reused) this.#reused.reuse();
     if (options.proxyProtocol) upstream.conn.write(encodeProxyHeader(this.origin.client, server));
@@ -517,6 +518,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   }
 
   #abortResponse(): void {
+    this.watch.broken();
     this.#finish();
     this.#owner.conn.reset();
   }
@@ -555,7 +557,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #finish(sendingMs?: number): void {
     this.#over = true;
     this.#dropUpstream();
-    this.watch.close();
+    this.watch.close(this.status);
     this.#attempts.abortAll();
     this.#body.close();
     this.#gzip?.close();

@@ -7,7 +7,7 @@ import { CONNECT_TIMEOUT_MS } from "../../../limits.ts";
 import type { RouteKey } from "../../balancer.ts";
 import type { EntryRequest } from "../../http/entry-evidence.ts";
 import type { RequestHead } from "../../http/http-head.ts";
-import { isWarmingUp, type WatchedRequest } from "../../http/request-evidence.ts";
+import { hasGivenUp, isWarmingUp, type WatchedRequest } from "../../http/request-evidence.ts";
 import type { IngressContext } from "../ingress-context.ts";
 import type { Conn } from "../sockets/conn.ts";
 import type { ConnectEffect } from "../upstream.ts";
@@ -30,6 +30,9 @@ export class RequestWatch {
   #atEntry: EntryRequest | undefined;
   /** Set while a task has the request and has not responded. */
   #attempt: Attempt | undefined;
+  /** Set until the request is counted in its entry's total. */
+  #route: RouteKey | undefined;
+  #hasFailed = false;
   #isWhole = false;
   /** The link of some attempt has failed. From then on, only a response counts for the entry. */
   #isExcused = false;
@@ -38,6 +41,11 @@ export class RequestWatch {
     this.#context = context;
     this.#head = head;
     this.#client = client;
+  }
+
+  /** The request has passed the gate, and may have to wait for the node's buffers. */
+  routed(route: RouteKey): void {
+    this.#route = route;
   }
 
   /** The node has admitted the request, and looks for a task. */
@@ -75,6 +83,7 @@ export class RequestWatch {
     const isEarly = isWarmingUp(now, request, status);
     const refusal = this.#atEntry && entries.responded(now, this.#atEntry, status, isEarly);
     evidence.responded(now, request, status, refusal);
+    this.#hasFailed = status >= 500;
     if (status >= 500) this.#context.submit({ kind: "server-error", taskId: task });
     this.#attempt = undefined;
     this.#atEntry = undefined;
@@ -101,6 +110,8 @@ export class RequestWatch {
     const { evidence, entries, now } = this.#context;
     const atEntry = this.#isExcused ? undefined : this.#atEntry;
     const leftAt = now();
+    // A client that leaves its task may have ended a long poll.
+    if (atEntry && !attempt) this.#hasFailed = hasGivenUp(leftAt, atEntry.watched);
     const report = (): void => {
       if (now() - leftAt >= CONNECT_TIMEOUT_MS) return;
       if (attempt) evidence.clientLeft(leftAt, attempt.request);
@@ -129,7 +140,16 @@ export class RequestWatch {
     this.#attempt = undefined;
   }
 
-  close(): void {
+  /** The response has ended before it was complete. */
+  broken(): void {
+    this.#hasFailed = true;
+  }
+
+  /** `status` is that of the response, also if the node itself has sent it. */
+  close(status: number): void {
+    const hasFailed = this.#hasFailed || status >= 500;
+    if (this.#route !== undefined) this.#context.entries.count(this.#route, hasFailed);
+    this.#route = undefined;
     this.leaveTask();
     if (this.#atEntry) this.#context.entries.release(this.#atEntry);
     this.#atEntry = undefined;
