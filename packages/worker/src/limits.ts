@@ -14,6 +14,8 @@ export const CONNECT_HEDGE_DELAY_MS = 150;
 export const BACKEND_WAIT_MS = 5000;
 /** How long clients wait for a busy task whose accept queue is full, if there is no better task. */
 export const BUSY_BACKEND_WAIT_MS = 60_000;
+/** Connections of a port that wait for a task in rotation. Further ones are reset. */
+export const PORT_WAITING_MAX = 2000;
 /** Pause between attempts to open a port that could not be opened. */
 export const LISTEN_RETRY_MS = 2000;
 /** The idle timeout on a withdrawn socket. Closing at once would cross a busy client's request. */

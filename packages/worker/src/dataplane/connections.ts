@@ -33,6 +33,7 @@ import {
   CONNECT_HEDGE_DELAY_MS,
   CONNECT_TIMEOUT_MS,
   PORT_CONNECTIONS_MAX,
+  PORT_WAITING_MAX,
 } from "../limits.ts";
 import type { Balancer, ClientInfo, PickedBackend, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
@@ -41,8 +42,6 @@ import { RetryBudget } from "./retry-budget.ts";
 import { type RouteUsage, RouteUsageTable } from "./route-usage.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
 
-/** Connections of a port that wait for a task in rotation. Further ones are reset. */
-const PORT_WAITING_MAX = 2000;
 /** Clients trying several backends at once: if all backends are slow, more tries do not help. */
 const RACES_MAX = 128;
 /** Retries of one request, which may be what crashes the tasks. */
