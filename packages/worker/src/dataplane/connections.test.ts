@@ -13,12 +13,11 @@ import {
 import { Balancer } from "./balancer.ts";
 import {
   BACKEND_RETRY_MS,
-  CONNECT_SLOW_WINDOW_MS,
-  CONNECT_TIMEOUT_MS_MAX,
   type ConnectionEffect,
   ProxyConnections,
   RETRIES_MAX,
 } from "./connections.ts";
+import { CONNECT_SLOW_WINDOW_MS, CONNECT_TIMEOUT_MS_MAX } from "./pending-connection.ts";
 import { RETRY_BUDGET_MAX } from "./retry-budget.ts";
 import { ServiceCounters } from "./service-counters.ts";
 
@@ -68,6 +67,26 @@ describe("client connections and a successor", () => {
     expect(port.after(SUCCESSOR_WAIT_MS - 1000)).to.deep.equal([]);
     port.hasSuccessor = false;
     expect(port.table("new")).to.deep.equal(["connect 1.1 new"]);
+  });
+
+  it("go to it in their order, a few at a time", () => {
+    const port = restart();
+    for (let id = 2; id <= 200; id += 1) {
+      port.after(100);
+      port.accept(id);
+    }
+    const turns = [port.table("new"), ...Array.from({ length: 60 }, () => port.after(GRID))];
+    const connects = turns.map((effects) => effects.filter((it) => /^connect \d+\.1 /.test(it)));
+    expect(Math.max(...connects.map(({ length }) => length))).to.be.at.most(5);
+    const all = Array.from({ length: 200 }, (_, at) => `connect ${at + 1}.1 new`);
+    expect(connects.flat()).to.deep.equal(all);
+  });
+
+  it("go to it at once if they are few", () => {
+    const port = restart();
+    port.after(50_000);
+    port.accept(2);
+    expect(port.table("new")).to.have.members(["connect 1.1 new", "connect 2.1 new"]);
   });
 
   it("wait no longer than a minute after the last task, whatever tables follow (W1)", () => {

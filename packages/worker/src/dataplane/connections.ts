@@ -24,8 +24,6 @@
  *     (`isFree`). Had it waited for the ping, it would have cost nothing either.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
-import type { Transport } from "@skein/common/model/routes";
-import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
   BACKEND_WAIT_MS,
@@ -35,11 +33,21 @@ import {
   PORT_CONNECTIONS_MAX,
   PORT_WAITING_MAX,
 } from "../limits.ts";
-import type { Balancer, ClientInfo, PickedBackend, PortRoute, RouteKey } from "./balancer.ts";
+import type { Balancer, PickedBackend, PortRoute, RouteKey } from "./balancer.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { IdMap } from "./id-map.ts";
+import {
+  type ClientRequest,
+  createPendingConnection,
+  hasAttemptInFlight,
+  isRaceDue,
+  isTimeoutDue,
+  type PendingConnection,
+  planTurn,
+  recordConnectTime,
+} from "./pending-connection.ts";
 import { RetryBudget } from "./retry-budget.ts";
-import { type RouteUsage, RouteUsageTable } from "./route-usage.ts";
+import { RouteUsageTable } from "./route-usage.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
 
 /** Clients trying several backends at once: if all backends are slow, more tries do not help. */
@@ -48,10 +56,6 @@ const RACES_MAX = 128;
 export const RETRIES_MAX = 5;
 /** Pause between two rounds over backends that all failed. */
 export const BACKEND_RETRY_MS = 100;
-/** The longest timeout of a connection attempt, to which it grows while a route is slow. */
-export const CONNECT_TIMEOUT_MS_MAX = 4000;
-/** How long a slow connection lengthens the deadlines of its route. */
-export const CONNECT_SLOW_WINDOW_MS = 10_000;
 
 /** Where a backend is reached from this node. */
 export type ConnectTarget =
@@ -100,16 +104,6 @@ export type BackendResolver = (
   client: ClientRequest,
 ) => ConnectTarget | undefined;
 
-/** A client's connection or request. `id` is new for every connection, request and stream. */
-export interface ClientRequest extends ClientInfo {
-  readonly id: number;
-  readonly publishedPort: number;
-  /** Absent: TCP. */
-  readonly transport?: Transport;
-  /** The client can send the task no header that the ingress has not checked. */
-  readonly isChecked?: boolean;
-}
-
 interface Active {
   readonly route: RouteKey;
   readonly client: ClientRequest;
@@ -137,6 +131,8 @@ export class ProxyConnections {
   /** By "id.attempt": when a slow attempt times out. */
   readonly #overdue = new DeadlineQueue<string>(CONNECT_TIMEOUT_MS - CONNECT_HEDGE_DELAY_MS);
   readonly #waiting = new DeadlineQueue<number>(BACKEND_RETRY_MS);
+  /** Waiting clients whose route has a task again, until it is their turn. */
+  readonly #turns = new DeadlineQueue<number>(GRID_MS);
   #racing = 0;
 
   constructor(balancer: Balancer, counters: ServiceCounters, resolve: BackendResolver) {
@@ -289,17 +285,18 @@ export class ProxyConnections {
     for (const key of this.#overdue.take(now)) effects.push(...this.#timedOut(now, key));
     for (const id of this.#races.take(now)) effects.push(...this.#overtake(now, id));
     for (const id of this.#waiting.take(now)) effects.push(...this.#newRound(now, id));
+    for (const id of this.#turns.take(now)) effects.push(...this.#newRound(now, id));
     return effects;
   }
 
   wakeAt(): Instant | undefined {
     const tries = earliest(this.#races.first(), this.#overdue.first());
-    const at = earliest(tries, this.#waiting.first());
+    const at = earliest(tries, earliest(this.#waiting.first(), this.#turns.first()));
     return at === undefined ? undefined : instant(Math.ceil(at / GRID_MS) * GRID_MS);
   }
 
   counts(): { readonly waiting: number; readonly connecting: number; readonly active: number } {
-    const waiting = this.#waiting.size();
+    const waiting = this.#waiting.size() + this.#turns.size();
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
   }
 
@@ -442,6 +439,7 @@ export class ProxyConnections {
     pending.tried = undefined;
     pending.last = undefined;
     pending.waits = true;
+    if (route?.backends.length === 0) pending.turnAfterMs ??= planTurn(now, usage);
     usage.waiting += 1;
     this.#waiting.put(pending.id, now);
     return [];
@@ -450,8 +448,18 @@ export class ProxyConnections {
   #newRound(now: Instant, id: number): readonly ConnectionEffect[] {
     const pending = this.#pending.get(id);
     if (pending === undefined) return [];
+    const route = this.#balancer.route(pending.route);
+    if (route === undefined) return this.#rejectUnavailable(pending);
+    if (pending.turnAfterMs !== undefined && route.backends.length > 0) {
+      pending.turnAt = now + pending.turnAfterMs;
+      pending.turnAfterMs = undefined;
+    }
+    if (pending.turnAt >= now + GRID_MS) {
+      this.#waiting.delete(id);
+      this.#turns.put(id, now);
+      return [];
+    }
     this.#leaveWaiting(pending);
-    if (this.#balancer.route(pending.route) === undefined) return this.#rejectUnavailable(pending);
     return this.#next(now, pending);
   }
 
@@ -480,6 +488,7 @@ export class ProxyConnections {
     if (!pending.waits) return;
     pending.waits = false;
     this.#waiting.delete(pending.id);
+    this.#turns.delete(pending.id);
     this.#usage.get(pending.route).waiting -= 1;
   }
 
@@ -505,84 +514,4 @@ export function buildRejection(
   reason: string,
 ): Extract<ConnectionEffect, { kind: "reject" }> {
   return { kind: "reject", id, code, reason };
-}
-
-/** A client's connection or request that has no backend yet, with its attempts. */
-export interface PendingConnection {
-  readonly id: number;
-  readonly route: RouteKey;
-  readonly client: ClientRequest;
-  /** Tasks tried in this round. The latest, `last`, is added only if a retry is needed. */
-  tried: Set<TaskId> | undefined;
-  last: TaskId | undefined;
-  /** The number of the latest attempt. `task` is set while that attempt is in progress. */
-  attempt: number;
-  task: TaskId | undefined;
-  /** When the latest attempt began. */
-  triedAt: number;
-  /** The number of rounds that ended with a timeout. */
-  slowRounds: number;
-  /** How often it has left a task that had accepted it. */
-  retries: number;
-  /** Earlier attempts that are still in progress. */
-  slow: Map<number, TaskId> | undefined;
-  waits: boolean;
-}
-
-/** Lists each field, because an object spread would double the cost. Runs for every request. */
-function createPendingConnection(
-  id: number,
-  route: RouteKey,
-  client: ClientRequest,
-): PendingConnection {
-  return {
-    id,
-    route,
-    client,
-    tried: undefined,
-    last: undefined,
-    attempt: 0,
-    task: undefined,
-    triedAt: 0,
-    slowRounds: 0,
-    retries: 0,
-    slow: undefined,
-    waits: false,
-  };
-}
-
-function hasAttemptInFlight(pending: PendingConnection): boolean {
-  return pending.task !== undefined || (pending.slow?.size ?? 0) > 0;
-}
-
-/**
- * Records how long the client's latest attempt had lasted when an attempt succeeded. Deadlines grow
- * while a route is slow. With fixed ones, a node that is short of CPU tries every backend for every
- * client, and aborts attempts just before they succeed, which keeps it slow after the cause ends.
- * Only a slow success counts for the route, so a dead backend does not delay others' failover.
- */
-function recordConnectTime(now: Instant, usage: RouteUsage, { triedAt }: PendingConnection): void {
-  const tookMs = now - triedAt;
-  if (2 * tookMs <= CONNECT_HEDGE_DELAY_MS) return;
-  usage.connectTimes ??= createRecentMax();
-  addDelaySample(usage.connectTimes, now, tookMs, CONNECT_SLOW_WINDOW_MS);
-}
-
-/** False while the latest attempt has taken less than twice as long as recent successful ones. */
-function isRaceDue(now: Instant, usage: RouteUsage, { triedAt }: PendingConnection): boolean {
-  return now - triedAt >= Math.min(2 * slowestMs(now, usage), CONNECT_TIMEOUT_MS_MAX / 2);
-}
-
-/** Called once the usual timeout has passed. Each round that timed out doubles the next one's. */
-function isTimeoutDue(now: Instant, usage: RouteUsage, pending: PendingConnection): boolean {
-  const timeoutMs = Math.max(
-    CONNECT_TIMEOUT_MS * 2 ** pending.slowRounds,
-    4 * slowestMs(now, usage),
-  );
-  if (timeoutMs === CONNECT_TIMEOUT_MS) return true;
-  return now - pending.triedAt >= Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX);
-}
-
-function slowestMs(now: Instant, { connectTimes }: RouteUsage): number {
-  return connectTimes === undefined ? 0 : recentMaxMs(connectTimes, now);
 }

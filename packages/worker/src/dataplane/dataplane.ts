@@ -15,18 +15,14 @@ import type { RouteBackend, ServiceRoute, Transport } from "@skein/common/model/
 import { listAddressedTasks, selectBackendsForPort } from "@skein/common/model/routes";
 import { earliest, type Instant } from "@skein/common/time";
 import { Balancer, type PickedBackend, type PortRoute } from "./balancer.ts";
-import {
-  type ClientRequest,
-  type ConnectionEffect,
-  type ConnectTarget,
-  ProxyConnections,
-} from "./connections.ts";
+import { type ConnectionEffect, type ConnectTarget, ProxyConnections } from "./connections.ts";
 import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-monitor.ts";
 import { indexServiceIds } from "./http/access-log.ts";
 import { indexDomainRules, type PortRules } from "./http/domain-response.ts";
 import { indexLoopbackAddresses } from "./loopback-ports.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
 import type { LocalTask, MessageToDataPlane } from "./protocol.ts";
+import type { ClientRequest } from "./pending-connection.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
 import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
 import { StoppingTasks } from "./stopping-tasks.ts";

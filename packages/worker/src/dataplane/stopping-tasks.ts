@@ -7,7 +7,7 @@
 import type { TaskId } from "@skein/common/ids";
 import type { RouteBackend, ServiceRoute } from "@skein/common/model/routes";
 import { type Instant, later } from "@skein/common/time";
-import type { ClientRequest } from "./connections.ts";
+import type { ClientRequest } from "./pending-connection.ts";
 
 /** How long other requests wait for the first one, which may be a long poll. */
 export const FIRST_REQUEST_MS_MAX = 1000;

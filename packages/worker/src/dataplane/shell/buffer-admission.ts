@@ -11,7 +11,8 @@ import {
   WAITING_BYTES,
 } from "../../pools/shell/buffer-budget.ts";
 import type { PortRoute, RouteKey } from "../balancer.ts";
-import { buildRejection, type ClientRequest } from "../connections.ts";
+import { buildRejection } from "../connections.ts";
+import type { ClientRequest } from "../pending-connection.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
 import type { BackendRequester } from "./upstream.ts";
