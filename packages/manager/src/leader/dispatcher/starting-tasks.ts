@@ -2,7 +2,7 @@
  * Finds the services whose next task is on its way. Nodes let requests wait for it, instead of
  * failing them (worker: dataplane/successor-wait.ts).
  *
- * Invariant D16: no route announces a task that follows a failure, so a crash loop holds no request.
+ * Invariant D16: a task that follows a failure is not announced, so a crash loop holds no request.
  */
 import type { Service } from "@skein/common/model/service";
 import { hasWarningCode, type Task } from "@skein/common/model/task";
