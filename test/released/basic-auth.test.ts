@@ -1,4 +1,4 @@
-/** Basic authentication in a cluster whose worker runs the last release. */
+/** Basic authentication and an allow list in a cluster whose worker runs the last release. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,15 +13,17 @@ import { until } from "../support/wait.ts";
 const DEADLINE_MS = 120_000;
 const HASH = "$2y$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
 const LABEL = "skein.http.basic-auth=users";
+const ALLOW = "service update --detach --label-add skein.lb.allow=/staff=192.0.2.0/24 web";
 const SERVER = `require("http").createServer((q, s) => s.end(process.env.SKEIN_SERVICE_NAME))
   .listen(3000)`;
 
-describe("basic authentication with a worker of the last release", function () {
+describe("restricted access with a worker of the last release", function () {
   this.timeout(300_000);
   this.bail(true);
   let built: BuiltRelease | undefined;
   let manager: Machine;
   let worker: Machine;
+  let late: Machine | undefined;
   let scratch: string;
   let port: number;
 
@@ -45,7 +47,7 @@ describe("basic authentication with a worker of the last release", function () {
   });
   after(async () => {
     if (built === undefined) return;
-    await Promise.all([manager.remove(), worker.remove()]);
+    await Promise.all([manager.remove(), worker.remove(), late?.remove()]);
     rmSync(scratch, { recursive: true });
     built.remove();
   });
@@ -118,6 +120,10 @@ describe("basic authentication with a worker of the last release", function () {
     }
   });
 
+  it("gains no allow list while that worker remains", async () => {
+    expect(await skein(ALLOW)).to.include(`node ${worker.name} runs an earlier release`);
+  });
+
   it("stays closed while the worker is upgraded without a manager", async () => {
     await manager.stop();
     await worker.stopWorker();
@@ -128,5 +134,32 @@ describe("basic authentication with a worker of the last release", function () {
     await manager.start();
     await waitFor(worker, "/admin", "200 admin", "bob");
     expect(await ask(worker, "/admin")).to.equal("401");
+  });
+
+  it("has an allow list that a worker which joins later does not serve", async () => {
+    await skein(ALLOW);
+    for (const machine of [manager, worker]) await waitFor(machine, "/staff", "403");
+
+    late = new Machine(3);
+    late.root = built?.root ?? expect.fail("no release");
+    await late.start();
+    const tokens = await until(DEADLINE_MS, "tokens", () => manager.tokens());
+    expect((await late.join(manager, tokens.Worker)).status).to.equal(200);
+    await waitFor(late, "/admin", "200 admin", "bob");
+    expect([await ask(late, "/"), await ask(late, "/staff")]).to.deep.equal(["503", "503"]);
+  });
+
+  it("keeps that list on nodes that restart without a manager", async () => {
+    const machines = [worker, late ?? expect.fail("no late worker")];
+    await manager.stop();
+    for (const machine of machines) {
+      await machine.stopWorker();
+      machine.root = manager.root;
+      await machine.start();
+      const status = await until(DEADLINE_MS, "a response", () => ask(machine, "/staff"));
+      expect(status).to.be.oneOf(["403", "503"]);
+    }
+    await waitFor(worker, "/", "200 web");
+    expect(await ask(worker, "/staff")).to.equal("403");
   });
 });
