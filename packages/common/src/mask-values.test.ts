@@ -14,6 +14,11 @@ describe("masking values in free text", () => {
     expect(mask("a.*[b]($& a.*[b]($&!", "a.*[b]($&")).to.equal("******** ********!");
   });
 
+  it("masks a value that was escaped for a URL", () => {
+    const url = "db://app:it%27s%2Fa%40word@db";
+    expect(mask(url, "it's/a@word\n", "half a pair \ud800")).to.equal("db://app:********@db");
+  });
+
   it("leaves nothing of values that overlap", () => {
     expect(mask("<abcdefgh1234>", "abcdefgh", "efgh1234", "bcdefgh1")).to.equal("<********>");
   });

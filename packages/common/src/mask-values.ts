@@ -1,4 +1,5 @@
 /** Replaces the values of variables and secrets in free text, such as a program's output. */
+import { percentEncode } from "./percent-encode.ts";
 
 /** Shorter values are mostly words and numbers, and masking them would garble the text. */
 const MASKED_LENGTH_MIN = 8;
@@ -27,7 +28,8 @@ export function listRevealingTexts(value: string): readonly string[] {
   const parts = value.split(PART_SEPARATOR);
   // A health check's output is put on one line, and errors quote a text as JSON does.
   const spellings = [toOneLine(value), JSON.stringify(value.trim()).slice(1, -1)];
-  return [value, ...spellings, ...parts, ...listPasswords(value)].map((text) => text.trim());
+  const inUrl = percentEncode(value.trim());
+  return [value, ...spellings, inUrl, ...parts, ...listPasswords(value)].map((text) => text.trim());
 }
 
 /** The passwords in a URL or a list of settings. A program may print a URL's decoded. */

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { expect } from "chai";
 import { findTraces } from "../../support/find-traces.ts";
 import { until } from "../../support/wait.ts";
@@ -63,10 +64,13 @@ export function describeSecretEnv(getBox: () => BoxMachine): void {
 
   async function expectNoTraces(containers: readonly string[]): Promise<void> {
     const { machine, docker, scratch } = getBox();
+    const incident = join(scratch, `${randomUUID()}.incident`);
+    await machine.skein("incident", "save", incident);
     const outputs = [
       await docker.ok("inspect", "vars_box", "vars_host", ...containers),
       (await machine.skein("service", "history", "--json", "vars_box")).text,
       String((await machine.request("GET /skein/v1/audit")).bytes),
+      String(gunzipSync(fs.readFileSync(incident))),
       machine.output(),
     ];
     expect(outputs[0]).to.include("{password}");

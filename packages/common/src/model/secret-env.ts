@@ -6,6 +6,7 @@
  *   V1. No error quotes a secret. None quotes the label's text either, since a user may have put
  *       the value there by mistake.
  */
+import { percentEncode } from "../percent-encode.ts";
 import { fail, ok, type Result } from "../result.ts";
 import type { Labels } from "./labels/row.ts";
 import { SECRET_ENV_BYTES_MAX, SECRET_VARIABLE_BYTES_MAX } from "./limits.ts";
@@ -166,7 +167,7 @@ function buildValue(
   const fillIn = (secret: SecretFile): Result<string, string> => {
     const text = readText(secret);
     if (!text.ok) return fail(`variable ${name} cannot hold secret ${secret.name}: ${text.error}`);
-    return isUrl ? ok(encodeForUrl(text.value)) : text;
+    return isUrl ? ok(percentEncode(text.value)) : text;
   };
 
   let value = "";
@@ -195,12 +196,4 @@ function decodeSecret(data: Uint8Array): Result<string, string> {
   } catch {
     return fail(`it is not valid UTF-8\n${remedy}`);
   }
-}
-
-/** Leaves only the unreserved characters of RFC 3986, which are safe in every part of a URL. */
-export function encodeForUrl(text: string): string {
-  return encodeURIComponent(text).replaceAll(
-    /[!'()*]/g,
-    (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
-  );
 }

@@ -12,7 +12,6 @@ import {
   listRevealingTexts,
   type TextMask,
 } from "@skein/common/mask-values";
-import { encodeForUrl, hasSecretEnv } from "@skein/common/model/secret-env";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import type { Task, TaskStatus } from "@skein/common/model/task";
 import type { Command } from "./command.ts";
@@ -39,7 +38,7 @@ export function createOutputMask(deps: MaskDeps, specs: readonly TaskSpec[]): Te
 
 function listConfidentialTexts(
   { view, openSecret }: MaskDeps,
-  { env, files = [], labels, command, args, health }: ProcessSpec,
+  { env, files = [], command, args, health }: ProcessSpec,
 ): readonly string[] {
   const variables = env.flatMap((line) => /=(.*)/s.exec(line)?.[1] ?? []);
   const secrets = files.flatMap(({ kind, id }) => {
@@ -47,13 +46,11 @@ function listConfidentialTexts(
     const data = secret && openSecret?.(secret.id, secret.spec.data);
     return data === undefined ? [] : new TextDecoder().decode(data);
   });
-  const inUrls = hasSecretEnv(labels) ? secrets.map((text) => encodeForUrl(text.trim())) : [];
   // An error names the program, which is the whole command if the user has quoted it by mistake.
   const [program = ""] = [...command, ...args];
   const quotedArguments = /\s(-.*)/s.exec(program)?.[1] ?? [];
   return [
     ...[variables, secrets, quotedArguments].flat().flatMap(listRevealingTexts),
-    ...inUrls,
     ...[...command, ...args, ...(health?.test ?? [])].flatMap(listPasswords),
   ];
 }
