@@ -3,8 +3,8 @@
 import * as v from "valibot";
 import { apiClientSchema } from "../model/client.ts";
 import { siteResultSchema } from "../model/site.ts";
-import { requestTallySchema } from "../model/trial.ts";
 import { deploymentFailureSchema } from "../model/stack.ts";
+import { requestTallySchema } from "../model/trial.ts";
 import { count, type Decoded, shortText } from "../schema.ts";
 import { jobSummarySchema } from "./job-summary.ts";
 import { rolloutSchema, specDigestsSchema } from "./rollout.ts";

@@ -20,9 +20,9 @@ import { type DrainEffect, DrainMonitor, type RelayedStream } from "./drain-moni
 import { indexServiceIds } from "./http/access-log.ts";
 import { indexDomainRules, type PortRules } from "./http/domain-response.ts";
 import { indexLoopbackAddresses } from "./loopback-ports.ts";
+import type { ClientRequest } from "./pending-connection.ts";
 import { type ProbeEffect, type ProbeResult, ReadinessProber } from "./probe.ts";
 import type { LocalTask, MessageToDataPlane } from "./protocol.ts";
-import type { ClientRequest } from "./pending-connection.ts";
 import { type PortEffect, PublishedPorts, type PublishedSocketId } from "./published-ports.ts";
 import { ServiceCounters, type ServiceTraffic } from "./service-counters.ts";
 import { StoppingTasks } from "./stopping-tasks.ts";

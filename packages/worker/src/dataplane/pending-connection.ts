@@ -1,10 +1,10 @@
 /** The state of a client that has no backend yet, and the timing of its attempts. */
 import type { TaskId } from "@skein/common/ids";
+import type { Transport } from "@skein/common/model/routes";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import type { Instant } from "@skein/common/time";
 import { CONNECT_HEDGE_DELAY_MS, CONNECT_TIMEOUT_MS } from "../limits.ts";
 import type { ClientInfo, RouteKey } from "./balancer.ts";
-import type { Transport } from "@skein/common/model/routes";
 import type { RouteUsage } from "./route-usage.ts";
 
 /** The longest timeout of a connection attempt, to which it grows while a route is slow. */

@@ -17,8 +17,8 @@ import { waitForCertificates } from "./certificates.ts";
 import type { CrashWatch } from "./crash-watch.ts";
 import { waitForLastOutput } from "./last-output.ts";
 import { PortHint } from "./port-hint.ts";
-import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
 import { formatTrialProgress, RolloutNotices } from "./rollout-notices.ts";
+import { RolloutWatch, type WatchOptions, type WatchResult } from "./rollout-watch.ts";
 import { fetchPublishedHost, formatServiceUrls } from "./urls.ts";
 import { WaitReasons } from "./wait-reasons.ts";
 

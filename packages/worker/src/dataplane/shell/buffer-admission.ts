@@ -12,9 +12,9 @@ import {
 } from "../../pools/shell/buffer-budget.ts";
 import type { PortRoute, RouteKey } from "../balancer.ts";
 import { buildRejection } from "../connections.ts";
-import type { ClientRequest } from "../pending-connection.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
+import type { ClientRequest } from "../pending-connection.ts";
 import type { BackendRequester } from "./upstream.ts";
 
 /** What a response to a slow HTTP/2 client may buffer. */
