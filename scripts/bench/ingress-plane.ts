@@ -27,7 +27,7 @@ const plane = new DataPlaneHost({
   network: createTlsNetwork({ identity: identity.value, log: silentLog, metrics, clock }),
   tcp: chooseTcpBackend(),
   accessDirectory: join(directory, "access"),
-  bodyDirectory: directory,
+  stateDirectory: directory,
   clock,
   log: silentLog,
   metrics,

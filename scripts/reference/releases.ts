@@ -69,6 +69,7 @@ export const RELEASES: readonly Release[] = [
       "A deployment counts the requests of its whole run",
       "A network can take the subnet of a removed one",
       "A schedule can name a time zone",
+      "A service can have its own error page, which only upgraded nodes show",
     ],
   },
 ];

@@ -1,5 +1,6 @@
-/** Wrong labels, the cluster's settings, and the secrets that labels name, through the API. */
+/** Wrong labels, the cluster's settings, and the files that labels name, through the API. */
 import { generateKeyPairSync } from "node:crypto";
+import { ERROR_PAGE_BYTES_MAX } from "@skein/common/limits";
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
 import type { Labels } from "@skein/common/model/labels/row";
 import { readSecretVariables } from "@skein/common/model/secret-env";
@@ -255,5 +256,70 @@ describe("a secret as a variable", () => {
         .and.include(cause)
         .and.not.include("hunter2");
     }
+  });
+});
+
+describe("the config of skein.http.error-page", () => {
+  useCluster();
+  const LABEL = "skein.http.error-page";
+  const TOO_LARGE = "x".repeat(ERROR_PAGE_BYTES_MAX + 1);
+  const create = (Name: string, text: string, more = {}) =>
+    accepted(cluster.send("POST /configs/create", { Name, Data: toBase64(text), ...more }));
+
+  it("is the file's by its key or its name, and an edit keeps the tasks", async () => {
+    await accepted(cluster.deploy({}, { secrets: { page: "a secret of the same key" } }));
+    const { taskIndex } = cluster.web;
+    await create("other", "x".repeat(ERROR_PAGE_BYTES_MAX));
+    for (const [written, page, name] of [
+      ["page", "one", "app_page"],
+      ["app_page", "two", "app_page-2"],
+      ["other", "two", "other"],
+    ] as const) {
+      await accepted(cluster.deploy({ [LABEL]: written }, { configs: { page } }));
+      expect(cluster.labels[LABEL]).to.equal(name);
+      expect(cluster.web.taskIndex).to.equal(taskIndex);
+    }
+  });
+
+  it("is refused with a remedy if it is missing, too large or a template", async () => {
+    await accepted(cluster.deploy());
+    await cluster.createSecret("missing", "a secret is no config");
+    await create("large", TOO_LARGE);
+    await create("template", "x", { Templating: { Name: "golang" } });
+    for (const [name, remedy] of Object.entries({
+      missing: "skein config create missing -",
+      large: "Make the page smaller",
+      template: "without a template driver",
+    })) {
+      for (const write of ["deploy", "update"] as const) {
+        const { status, text } = await cluster[write]({ [LABEL]: name });
+        expect(status).to.equal(400);
+        expect(text).to.include(remedy);
+      }
+    }
+    const inFile = await cluster.deploy({ [LABEL]: "page" }, { configs: { page: TOO_LARGE } });
+    expect(inFile.text).to.include("Make the page smaller");
+  });
+
+  it("cannot be removed or made too large while a service names it", async () => {
+    const { ID } = (await create("page", "one")).body;
+    await accepted(cluster.deploy({ [LABEL]: "page" }));
+    const version = String(cluster.fake.store.view.configByName("page")?.version);
+    const update = (text: string) =>
+      cluster.send(`POST /configs/${ID}/update`, { Data: toBase64(text) }, { version });
+    expect((await update(TOO_LARGE)).text).to.include("Make the page smaller");
+    await accepted(update("two"));
+    expect((await cluster.send(`DELETE /configs/${ID}`)).text).to.include("in use by");
+    await accepted(cluster.update({}));
+    expect((await cluster.send(`DELETE /configs/${ID}`)).status).to.equal(204);
+  });
+
+  it("is refused where the ingress reads no requests", async () => {
+    await create("page", "one");
+    const tcp = await cluster.deploy({ [LABEL]: "page", "skein.protocol": "tcp" });
+    expect(tcp.text).to.include("need http");
+    const ports = [{ target: 80, published: 8080, mode: "host" }];
+    const host = await cluster.deploy({ [LABEL]: "page" }, { service: { ports } });
+    expect(host.text).to.include("needs ports in ingress mode");
   });
 });

@@ -10,6 +10,8 @@ import type { Readable } from "node:stream";
 import { buffer, json, text } from "node:stream/consumers";
 import { createGunzip, gunzipSync } from "node:zlib";
 import { silentLog } from "@skein/common/io/log";
+import { ERROR_PAGE_BYTES_MAX } from "@skein/common/limits";
+import { toErrorPageDeliveryName } from "@skein/common/model/error-page";
 import { toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
 import type { IngressSettings } from "@skein/common/model/ingress-settings";
@@ -89,6 +91,9 @@ describe("ingress with labels for authentication, a prefix and response headers"
       const { url, headers } = request;
       if (url?.startsWith("/script/")) sendScript(request, response);
       else if (url === "/held") held.push(response.writeHead(200, SCRIPT_HEADERS));
+      else if (url === "/crash") response.destroy();
+      else if (url === "/silent") return;
+      else if (url === "/own") response.writeHead(503).end("the app's own");
       else if (url === "/retry" && ++retried === 1) response.destroy();
       else if (url === "/events") response.write("data\n");
       else response.writeHead(200, TASK_HEADERS).end(JSON.stringify({ url, ...headers }));
@@ -131,12 +136,16 @@ describe("ingress with labels for authentication, a prefix and response headers"
     node.send({ kind: "certificate", name, data: Buffer.from(users) });
   }
 
-  async function publish(labels: Strings, to = task, settings?: IngressSettings): Promise<void> {
+  async function publish(
+    labels: Strings,
+    to: TestTask | null = task,
+    settings?: IngressSettings,
+  ): Promise<void> {
     const options = parseIngressOptions(labels);
     const ingress = options.ok ? options.value : expect.fail(options.error);
     node.send({
       kind: "routes",
-      routes: [{ ...routeTo(port, [to]), ingress }],
+      routes: [{ ...routeTo(port, to ? [to] : []), ingress }],
       ...(settings && { ingress: settings }),
     });
     await node.waitFor("listening", (message) => message.publishedPort === port);
@@ -463,6 +472,76 @@ describe("ingress with labels for authentication, a prefix and response headers"
         await closed;
         expect((await send("/", call)).headers).to.include(refusal);
       }
+    });
+  });
+
+  describe("and an error page", () => {
+    const PAGE = "<h1>Zur\u00fcck</h1>";
+    const LABEL = { "skein.http.error-page": "sorry" };
+    const BROWSER = { accept: "text/html,*/*;q=0.8" };
+    const putPage = (page: string): void =>
+      node.send({
+        kind: "certificate",
+        name: toErrorPageDeliveryName("sorry"),
+        data: Buffer.from(page),
+      });
+    beforeEach(() => putPage(PAGE));
+
+    it("shows it to browsers with the true status, and leaves the app's errors alone", async () => {
+      await publish({ ...LABEL, "skein.http.answer-within": "1s" });
+      const { headers, ...silent } = await ask("/silent", BROWSER);
+      expect(silent).to.include({ status: 504, seen: PAGE });
+      expect(headers).to.include({
+        "content-type": "text/html; charset=utf-8",
+        "cache-control": "no-store",
+      });
+      await publish(LABEL);
+      expect(await ask("/own", BROWSER)).to.include({ status: 503, seen: "the app's own" });
+      const crashed = await open("POST /crash HTTP/1.1\r\nHost: a\r\nAccept: text/html\r\n\r\n");
+      crashed.socket.destroy();
+      expect(crashed.reply).to.match(/^HTTP\/1.1 502 .*text\/html/s);
+    });
+
+    it("shows it without tasks over HTTP/2, while the service has buffers for it", async () => {
+      const large = "x".repeat(ERROR_PAGE_BYTES_MAX);
+      putPage(large);
+      await publish({ ...LABEL, "skein.tls": "pem" }, null);
+      const request = connectHttp2();
+      const { headers, seen } = await request("/", BROWSER);
+      expect(headers).to.include({ ":status": 503, "cache-control": "no-store" });
+      expect(seen).to.equal(large);
+      expect((await request("/")).seen).to.equal("503 Service Unavailable\n");
+      const head = await request("/", { ...BROWSER, ":method": "HEAD" });
+      expect(head.seen).to.equal("");
+      expect(head.headers).to.include({ "content-length": String(large.length) });
+
+      // These clients read nothing, and together ask for twice the node's buffers.
+      const count = (2 * node.buffers.gate.pool.limit) / large.length;
+      const lengths = await Promise.all(
+        Array.from({ length: count }, async (_, at) => {
+          if (at % 16 === 0)
+            sessions.push(
+              http2.connect(`https://${node.address}:${port}`, { rejectUnauthorized: false }),
+            );
+          const session = sessions.at(-1) ?? expect.fail("no session");
+          const stream = session.request({ ":path": "/", ...BROWSER }).on("error", () => undefined);
+          return Number((await once(stream.end(), "response"))[0]["content-length"]);
+        }),
+      );
+      expect(lengths).to.include(large.length);
+      expect(Math.min(...lengths)).to.be.below(1000);
+    });
+
+    it("keeps it from a client that has not passed the allow list or the password", async () => {
+      await publish({ ...LABEL, "skein.lb.allow": "192.0.2.7" }, null);
+      expect(await ask("/", BROWSER)).to.include({ status: 403, seen: "403 Forbidden\n" });
+      await publish({ ...LABEL, "skein.http.basic-auth": "absent" });
+      const unchecked = await ask("/", { ...BROWSER, ...ANN });
+      expect(unchecked.status).to.equal(503);
+      expect(unchecked.seen).to.include("<title>503 Service Unavailable</title>");
+      await publish({ ...LABEL, ...AUTH, "skein.http.answer-within": "1s" });
+      expect(await ask("/silent", BROWSER)).to.include({ status: 401, seen: "401 Unauthorized\n" });
+      expect(await ask("/silent", { ...BROWSER, ...ANN })).to.include({ status: 504, seen: PAGE });
     });
   });
 

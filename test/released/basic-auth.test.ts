@@ -124,6 +124,25 @@ describe("restricted access with a worker of the last release", function () {
     expect(await skein(ALLOW)).to.include(`node ${worker.name} runs an earlier release`);
   });
 
+  it("has an error page on the new node, and keeps its text on the old one", async () => {
+    writeFileSync(join(scratch, "page"), "<h1>Sorry</h1>");
+    await skein("config create sorry", join(scratch, "page"));
+    const labels = "--label skein.http.path=/empty --label skein.http.error-page=sorry";
+    await skein(`run --name empty --replicas 0 ${labels} -p ${port}:3000 -- sleep 600`);
+    for (const [{ address }, body] of [
+      [manager, "<h1>Sorry</h1>"],
+      [worker, "503 Service Unavailable\n"],
+    ] as const) {
+      const response = await until(DEADLINE_MS, "the route", async () => {
+        const got = await fetch(`http://${address}:${port}/empty`, {
+          headers: { accept: "text/html" },
+        });
+        return got.status === 503 && got;
+      });
+      expect(await response.text()).to.equal(body);
+    }
+  });
+
   it("stays closed while the worker is upgraded without a manager", async () => {
     await manager.stop();
     await worker.stopWorker();

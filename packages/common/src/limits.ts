@@ -83,6 +83,8 @@ export const PUBLISH_ENTRIES_MAX = 64;
 export const PUBLISH_ADDRESSES_MAX = 256;
 /** The cost of a bcrypt hash in an htpasswd file. Each step doubles it, and 14 takes a second. */
 export const BCRYPT_COST_MAX = 14;
+/** Every node holds each error page in memory, and copies it for each client that reads slowly. */
+export const ERROR_PAGE_BYTES_MAX = 256 * 1024;
 
 /** Skein's own package, packed or not: a node holds it in memory during an upgrade. */
 export const PACKAGE_BYTES_MAX = 64 * 1024 * 1024;

@@ -23,6 +23,7 @@ export interface Deployment {
   readonly others?: object;
   /** Contents by key. */
   readonly secrets?: Labels;
+  readonly configs?: Labels;
   readonly query?: Labels;
 }
 
@@ -69,7 +70,10 @@ export class LabelCluster {
     return accepted(this.send("POST /secrets/create", { Name, Data: toBase64(text) }));
   }
 
-  deploy(labels: Labels = {}, { service, deploy, others, secrets = {}, query }: Deployment = {}) {
+  deploy(
+    labels: Labels = {},
+    { service, deploy, others, secrets = {}, configs = {}, query }: Deployment = {},
+  ) {
     const mounts = { ports: ["8080:80"], volumes: ["data:/data", "/srv/a:/a", "/srv/b:/b"] };
     const web = {
       image: "host",
@@ -78,14 +82,19 @@ export class LabelCluster {
       ...service,
       deploy: { labels, ...deploy },
     };
-    const map = (convert: (text: string) => unknown) =>
-      Object.fromEntries(Object.entries(secrets).map(([key, text]) => [key, convert(text)]));
+    const map = (files: Labels, convert: (text: string) => unknown) =>
+      Object.fromEntries(Object.entries(files).map(([key, text]) => [key, convert(text)]));
     const Compose = {
       services: { web, ...others },
       volumes: { data: {} },
-      secrets: map(() => ({ file: "./f" })),
+      secrets: map(secrets, () => ({ file: "./f" })),
+      configs: map(configs, () => ({ file: "./f" })),
     };
-    return this.send("POST /skein/v1/stacks/app", { Compose, Secrets: map(toBase64) }, query);
+    return this.send(
+      "POST /skein/v1/stacks/app",
+      { Compose, Secrets: map(secrets, toBase64), Configs: map(configs, toBase64) },
+      query,
+    );
   }
 
   /** Replaces the `skein.*` labels, as `docker stack deploy` and libraries do. */

@@ -137,7 +137,7 @@ export class TestNode {
       ...ports,
       ...(this.extension && { extension: this.extension }),
       accessDirectory: this.accessDirectory,
-      bodyDirectory: this.accessDirectory,
+      stateDirectory: this.accessDirectory,
       passwordProgram: PASSWORD_PROGRAM,
       ended: () => {
         this.hasEnded = true;

@@ -143,7 +143,7 @@ async function listFiles(
   const files = await callRoute(watch.api(), `GET /${kind}`, `list ${kind}`);
   const users = await indexServices(watch, (spec) => [
     ...listFileNames(spec, field),
-    ...(kind === "secrets" ? listPortSecrets(spec) : []),
+    ...(kind === "secrets" ? listPortSecrets(spec) : listPortConfigs(spec)),
   ]);
   const rows = files.map(({ ID: id, Spec: { Name: name }, UpdatedAt }) => ({
     id,
@@ -162,6 +162,11 @@ export function listFileNames(spec: ApiServiceSpec, field: "Secret" | "Config"):
 function listPortSecrets(spec: ApiServiceSpec): readonly string[] {
   const users = spec.Labels?.["skein.http.basic-auth"];
   return [...listCertificateSecrets(spec), ...(users === undefined ? [] : [users])];
+}
+
+function listPortConfigs(spec: ApiServiceSpec): readonly string[] {
+  const page = spec.Labels?.["skein.http.error-page"];
+  return page === undefined ? [] : [page];
 }
 
 function listCertificateSecrets({ Labels: labels = {} }: ApiServiceSpec): readonly string[] {

@@ -167,6 +167,8 @@ export const FEATURES = {
   allowLists: 18,
   /** The label `skein.http.compress`. */
   compression: 18,
+  /** `skein.http.error-page`. Older managers refuse it, and would let its config be removed. */
+  errorPage: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

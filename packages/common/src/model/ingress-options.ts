@@ -47,6 +47,8 @@ export const ingressOptionsSchema = v.object({
   bufferBodyBytes: v.exactOptional(count),
   /** Absent: `assets` on a domain, otherwise `off`. A node that drops it sends plain bytes. */
   compress: v.exactOptional(v.picklist(COMPRESSION_MODES)),
+  /** The name of the config that browsers get when no task answers. */
+  errorPage: v.exactOptional(shortText),
   /** How long a task may be silent after its HTTP/1 client has half-closed; 0: no limit. */
   halfCloseTimeoutMs: v.exactOptional(count),
   /** Present if a label of http-labels.ts has an effect. */
@@ -80,8 +82,8 @@ export function parseIngressOptions(labels: Labels): Result<IngressOptions, stri
   if (hasNoHttp && (options.compress ?? "off") !== "off") {
     return fail("label skein.protocol is tcp, but the label skein.http.compress needs http");
   }
-  const isRouted = (options.host ?? options.path) !== undefined;
-  if (!needsHttp(http.value) && !isRouted && !options.bufferBodyBytes) return ok(options);
+  const readsRequests = (options.host ?? options.path ?? options.errorPage) !== undefined;
+  if (!needsHttp(http.value) && !readsRequests && !options.bufferBodyBytes) return ok(options);
   if (options.protocol === "tcp") {
     return fail("label skein.protocol is tcp, but the labels below skein.http need http");
   }
@@ -106,6 +108,7 @@ function readOptions(labels: Labels): IngressOptions {
       certificates: readIngressLabel(labels, "skein.tls"),
       bufferBodyBytes: readIngressLabel(labels, "skein.http.buffer-body"),
       compress: readIngressLabel(labels, "skein.http.compress"),
+      errorPage: labels["skein.http.error-page"],
     }),
   };
 }

@@ -1,4 +1,5 @@
-import { type TaskId, taskId } from "@skein/common/ids";
+import { serviceId, type TaskId, taskId } from "@skein/common/ids";
+import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
 import type { MessageToDataPlaneHost } from "./protocol.ts";
 import { AgentMessageCache, DataPlaneReportCache } from "./replay-state.ts";
@@ -13,6 +14,25 @@ function task(id: TaskId, draining = false): MessageToDataPlaneHost {
 }
 
 describe("what an agent and a data plane recall", () => {
+  it("forgets an error page once the routes have stopped naming it", () => {
+    const recall = new AgentMessageCache();
+    const route = { serviceId: serviceId("s"), name: "web", ports: [], backends: [] };
+    const serve = (errorPage: string) =>
+      recall.record({
+        kind: "routes",
+        routes: [{ ...route, ingress: { ...DEFAULT_INGRESS, errorPage } }],
+      });
+    const listPages = () =>
+      recall.all().flatMap((one) => (one.kind === "certificate" ? one.name : []));
+    for (const name of ["error-page:a", "error-page:b"])
+      recall.record({ kind: "certificate", name, data: new Uint8Array(1) });
+    serve("a");
+    serve("a");
+    expect(listPages()).to.deep.equal(["error-page:a", "error-page:b"]);
+    serve("b");
+    expect(listPages()).to.deep.equal(["error-page:b"]);
+  });
+
   it("replays the latest message per subject to a new data plane, the newest last", () => {
     const recall = new AgentMessageCache();
     const inner = { kind: "way", command: ["nsenter"] } as const;

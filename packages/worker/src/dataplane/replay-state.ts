@@ -8,7 +8,8 @@
  * R2. Tasks that a new agent does not announce have ended. They are dropped after a timeout.
  */
 import type { TaskId } from "@skein/common/ids";
-import type { MessageFromDataPlane, MessageToDataPlaneHost } from "./protocol.ts";
+import { toErrorPageDeliveryName } from "@skein/common/model/error-page";
+import type { MessageFromDataPlane, MessageToDataPlaneHost, ServedTable } from "./protocol.ts";
 
 /** Kept by the agent: the messages to replay to a restarted data plane. */
 export class AgentMessageCache {
@@ -21,6 +22,7 @@ export class AgentMessageCache {
     if (message.kind === "placed" && message.client === undefined) {
       return void this.#last.delete(`placed ${message.address}`);
     }
+    if (message.kind === "routes") this.#forgetPages(message);
     const key = cacheKey(message);
     if (key === undefined) return;
     this.#last.delete(key);
@@ -30,6 +32,19 @@ export class AgentMessageCache {
   all(): readonly MessageToDataPlaneHost[] {
     return [...this.#last.values()];
   }
+
+  /** Each edit of a stack's error page has a new name, so the earlier ones would pile up. */
+  #forgetPages(table: ServedTable): void {
+    const before = this.#last.get("routes");
+    const used = new Set(listPages(table));
+    for (const config of before?.kind === "routes" ? listPages(before) : []) {
+      if (!used.has(config)) this.#last.delete(`certificate ${toErrorPageDeliveryName(config)}`);
+    }
+  }
+}
+
+function listPages({ routes }: ServedTable): readonly string[] {
+  return routes.flatMap(({ ingress }) => ingress?.errorPage ?? []);
 }
 
 function cacheKey(message: MessageToDataPlaneHost): string | undefined {

@@ -13,6 +13,7 @@ import { errorMessage } from "@skein/common/error-message";
 import { describeHiddenRoute } from "@skein/common/hidden-routes";
 import { MANAGER_PORT, withManagerPort } from "@skein/common/host-port";
 import { clusterId, nodeId, raftId } from "@skein/common/ids";
+import { ERROR_PAGE_DIRECTORY } from "@skein/common/model/error-page";
 import { HEARTBEAT_MS_DEFAULT } from "@skein/common/model/limits";
 import type { Availability } from "@skein/common/model/node";
 import type { NodeConfig } from "@skein/common/model/node-config";
@@ -327,6 +328,7 @@ const CLUSTER_FILES = [
   "tasks.db",
   "write-probe",
   "configs",
+  ERROR_PAGE_DIRECTORY,
   "volumes/.locks",
 ];
 

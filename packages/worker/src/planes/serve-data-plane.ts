@@ -89,7 +89,7 @@ export function serveDataPlane(options: ServeDataPlaneOptions): Result<ServedDat
     // DNS and virtual addresses need more than one address, so they are disabled.
     ...(usesSharedLoopback(config) && { tcp: createOneAddressTcp(tcp, directory), extension: {} }),
     accessDirectory: join(directory, ACCESS_LOG_DIRECTORY),
-    bodyDirectory: directory,
+    stateDirectory: directory,
     // The shared round-robin counter files lie next to a local cluster's node directories.
     ...(config.local && { roundRobinPath: join(dirname(directory), "turns-") }),
     ended: () => {

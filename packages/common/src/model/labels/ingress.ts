@@ -101,6 +101,12 @@ export const INGRESS_LABELS = {
     partOf: "skein.http.basic-auth",
     isList: true,
   },
+  "skein.http.error-page": {
+    on: "service",
+    parse: matching(SECRET_NAME_IN_LABEL, "the name of a config with an HTML page"),
+    needs: "errorPage",
+    configs: "errorPage",
+  },
   "skein.http.proxy-address": {
     on: "service",
     parse: oneOf("private", "link-local"),

@@ -40,6 +40,8 @@ export interface LabelRow {
   readonly flag?: string;
   /** The value names secrets with these contents, separated by commas. */
   readonly secrets?: "certificate" | "passwords";
+  /** The value names a config with these contents. */
+  readonly configs?: "errorPage";
   /** A protection never ends without a warning, and a stack deployment keeps it. */
   readonly protects?:
     | "password"

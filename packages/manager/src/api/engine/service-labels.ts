@@ -28,7 +28,8 @@ export function findIngressBypass({ labels, ports, task }: ServiceSpec): string 
   // A redirect may leave some ports alone. The other labels must hold for all of them.
   const http =
     listLabelFeatures(labels, "service").find(
-      ({ name, feature }) => feature === "httpLabels" && name !== "skein.http.redirect",
+      ({ name, feature }) =>
+        (feature === "httpLabels" || feature === "errorPage") && name !== "skein.http.redirect",
     )?.name ?? restricting;
   if (http && task.hostNetwork === true)
     return `label ${http} cannot apply to a task on network host`;

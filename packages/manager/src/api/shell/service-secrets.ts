@@ -1,10 +1,12 @@
-/** Checks that the secrets and configs of services exist, and that labels name usable secrets. */
+/** Checks that the secrets and configs of services exist, and that labels name usable ones. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { badRequest, type Checked, invalidArgument } from "@skein/common/api/api-error";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { errorMessage } from "@skein/common/error-message";
 import { configId, secretId } from "@skein/common/ids";
+import type { Config } from "@skein/common/model/config";
+import { checkErrorPage } from "@skein/common/model/error-page";
 import { HTPASSWD_REMEDY, parseHtpasswd } from "@skein/common/model/htpasswd";
 import { formatLabelFault, type LabelFault } from "@skein/common/model/labels/check";
 import { LABEL_ROWS } from "@skein/common/model/labels/read";
@@ -23,6 +25,7 @@ type Backend = Pick<ApiBackend, "view" | "trust">;
 
 const CONTENTS = {
   passwords: {
+    noun: "secret",
     expected: "an htpasswd file",
     parse: parseHtpasswd,
     source: "htpasswd -nB USER",
@@ -32,6 +35,7 @@ const CONTENTS = {
     effect: "requests that need a password are refused",
   },
   certificate: {
+    noun: "secret",
     expected: "a certificate and its key",
     parse: checkCertificate,
     source: "cat CERTIFICATE KEY",
@@ -40,9 +44,21 @@ const CONTENTS = {
     kind: "certificate-unusable",
     effect: "its TLS connections can fail",
   },
+  errorPage: {
+    noun: "config",
+    expected: "a small HTML page",
+    parse: checkErrorPage,
+    source: "cat PAGE.html",
+    remedy: "Make the page smaller, or load its images and fonts from another host.",
+    refuse: badRequest,
+    kind: "label-ignored",
+    effect: "browsers get the default error page",
+  },
 } as const;
 
-/** A secret that a label names. */
+type NamedFile = Pick<Secret, "id" | "spec"> | Pick<Config, "id" | "spec">;
+
+/** A secret or config that a label names. */
 interface Use {
   readonly label: string;
   readonly name: string;
@@ -63,9 +79,14 @@ export function validateServiceSecrets(
 ): Checked<readonly string[]> {
   const { view } = backend;
   const steps = command.kind === "write-stack" ? command.steps : [];
-  const created = steps.flatMap((step) =>
-    step.kind === "create-secret" ? { id: step.secretId, spec: step.spec } : [],
-  );
+  const created = {
+    secret: steps.flatMap((step) =>
+      step.kind === "create-secret" ? { id: step.secretId, spec: step.spec } : [],
+    ),
+    config: steps.flatMap((step) =>
+      step.kind === "create-config" ? { id: step.configId, spec: step.spec } : [],
+    ),
+  };
   const warnings: string[] = [];
   for (const spec of listWrittenSpecs(command)) {
     // A stack's planner has looked up or created its files.
@@ -75,14 +96,14 @@ export function validateServiceSecrets(
         kind === "secret" ? view.secrets.get(secretId(id)) : view.configs.get(configId(id));
       if (row === undefined) return invalidArgument(`${kind} not found: ${name}`);
     }
-    const unfit = checkSecretEnv(spec, (id) => openSecret(backend, id, created));
+    const unfit = checkSecretEnv(spec, (id) => openSecret(backend, id, created.secret));
     if (unfit !== undefined) return badRequest(`${what}: ${unfit}`);
     const stored = listUses(view.serviceByName(spec.name)?.spec);
     for (const use of listUses(spec)) {
-      const secret = created.find((row) => row.spec.name === use.name);
-      const fault = findFault(backend, use, secret);
+      const file = created[use.contents.noun].find((row) => row.spec.name === use.name);
+      const fault = findFault(backend, use, file);
       if (fault === undefined) continue;
-      if (secret || !stored.some(({ label, name }) => label === use.label && name === use.name)) {
+      if (file || !stored.some(({ label, name }) => label === use.label && name === use.name)) {
         return use.contents.refuse(`${what}: ${fault.problem}\n${fault.remedy}`);
       }
       warnings.push(`warning: service ${spec.name}: ${formatLabelFault(fault)}`);
@@ -98,18 +119,41 @@ export function validateSecretValue(
   data: Uint8Array,
 ): Checked<undefined> {
   const { view } = backend;
-  const specs = listActiveServices(view).flatMap(({ spec, held }) =>
-    held?.spec ? [spec, held.spec] : [spec],
-  );
+  const specs = listSpecs(backend);
   const changed = view.secretByName(name)?.id;
   for (const spec of specs) {
     if (!spec.task.process.files?.some(({ id }) => id === changed)) continue;
     const unfit = checkSecretEnv(spec, (id) => (id === changed ? data : openSecret(backend, id)));
     if (unfit !== undefined) return badRequest(`Cannot update secret ${name}: ${unfit}`);
   }
+  return validateLabelValue(specs, "secret", name, data);
+}
+
+/** Refuses new contents that a service's ports could not use. */
+export function validateConfigValue(
+  backend: Backend,
+  { name, data }: Config["spec"],
+): Checked<undefined> {
+  return validateLabelValue(listSpecs(backend), "config", name, data);
+}
+
+function listSpecs({ view }: Backend): readonly ServiceSpec[] {
+  return listActiveServices(view).flatMap(({ spec, held }) =>
+    held?.spec ? [spec, held.spec] : [spec],
+  );
+}
+
+function validateLabelValue(
+  specs: readonly ServiceSpec[],
+  noun: Use["contents"]["noun"],
+  name: string,
+  data: Uint8Array,
+): Checked<undefined> {
+  const what = `Cannot update ${noun} ${name}`;
   for (const use of specs.flatMap(listUses)) {
-    const fault = use.name === name && findValueFault(use, data);
-    if (fault) return badRequest(`Cannot update secret ${name}: ${fault.problem}\n${fault.remedy}`);
+    if (use.name !== name || use.contents.noun !== noun) continue;
+    const fault = findValueFault(use, data);
+    if (fault) return badRequest(`${what}: ${fault.problem}\n${fault.remedy}`);
   }
   return ok(undefined);
 }
@@ -155,7 +199,8 @@ function openSecret(
 
 function listUses(spec: ServiceSpec | undefined): readonly Use[] {
   return Object.entries(spec?.labels ?? {}).flatMap(([label, text]) => {
-    const kind = LABEL_ROWS.get(label)?.secrets;
+    const row = LABEL_ROWS.get(label);
+    const kind = row?.secrets ?? row?.configs;
     return kind
       ? splitLabelList(text).map((name) => ({ label, name, contents: CONTENTS[kind] }))
       : [];
@@ -165,21 +210,28 @@ function listUses(spec: ServiceSpec | undefined): readonly Use[] {
 function findFault(
   { view, trust }: Backend,
   use: Use,
-  created?: Pick<Secret, "id" | "spec">,
+  created?: NamedFile,
 ): LabelFault | undefined {
   const { label, name, contents } = use;
-  const secret = created ?? view.secretByName(name);
-  if (secret === undefined) {
+  const { noun, source } = contents;
+  const file = created ?? (noun === "secret" ? view.secretByName(name) : view.configByName(name));
+  if (file === undefined) {
     const remedy =
       label === "skein.tls" && name === "auto"
         ? "For automatic certificates, use --domain or skein.domain."
-        : `Run: ${contents.source} | skein secret create ${name} -`;
-    return { problem: `secret not found: ${name} (label ${label})`, remedy };
+        : `Run: ${source} | skein ${noun} create ${name} -`;
+    return { problem: `${noun} not found: ${name} (label ${label})`, remedy };
   }
-  const faults = checked.get(secret) ?? new Map();
+  const { data, templating } = file.spec;
+  if (data instanceof Uint8Array) {
+    if (templating === undefined) return findValueFault(use, data);
+    const problem = `label ${label} cannot fill in the template ${name}`;
+    return { problem, remedy: "Use a config without a template driver." };
+  }
+  const faults = checked.get(file) ?? new Map();
   if (!faults.has(label)) {
-    const data = trust?.keyring.unseal(getSecretAssociatedData(secret.id), secret.spec.data);
-    if (data?.ok) checked.set(secret, faults.set(label, findValueFault(use, data.value)));
+    const value = trust?.keyring.unseal(getSecretAssociatedData(secretId(file.id)), data);
+    if (value?.ok) checked.set(file, faults.set(label, findValueFault(use, value.value)));
   }
   return faults.get(label);
 }

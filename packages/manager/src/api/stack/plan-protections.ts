@@ -21,8 +21,8 @@ import type { StackService } from "@skein/compose/service";
 import { readComposeStack } from "@skein/compose/stack";
 import { isDeepEqual } from "../../store/compare.ts";
 import { serviceSpecToEngine } from "../engine/service.ts";
+import { mapFileNames } from "./plan-file-labels.ts";
 import type { StackFilePlan } from "./plan-files.ts";
-import { mapSecretNames } from "./plan-secret-labels.ts";
 
 export interface KeptProtection {
   readonly label: string;
@@ -87,7 +87,7 @@ function mergeLabel(
   const isSame = isDeepEqual(all.toSorted(), entries.toSorted());
   const text = (isSame && current[label]) || all.join();
   const rename = (field: "key" | "name"): string =>
-    mapSecretNames(label, text, (name) => findStackSecret(input, name)?.[field] ?? name);
+    mapFileNames(label, text, (name) => findStackSecret(input, name)?.[field] ?? name);
   const line = isPorts
     ? `ports: ${JSON.stringify(added)}`
     : `deploy.labels: { ${label}: ${JSON.stringify(escapeDollars(rename("key")))} }`;

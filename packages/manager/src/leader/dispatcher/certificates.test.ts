@@ -1,6 +1,6 @@
 import { type SecretId, secretId, serviceId } from "@skein/common/ids";
 import { expect } from "chai";
-import { serviceSpec } from "../../store/testing.ts";
+import { createConfig, serviceSpec } from "../../store/testing.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import { CertificateTable } from "./certificates.ts";
 
@@ -42,6 +42,31 @@ describe("certificates of published ports", () => {
     stage.service("web", "shop.pem");
     const removal = { kind: "remove-secret", secretId: secretId("shop.pem") } as const;
     expect(() => stage.cluster.apply(removal)).to.throw("in use by the following service: web");
+  });
+
+  it("are joined by error pages, when a service names one and when it changes", () => {
+    const stage = new Certified();
+    const created = createConfig("page");
+    stage.cluster.apply(created);
+    expect(stage.flush()).to.deep.equal([]);
+    const spec = serviceSpec("web", { labels: { "skein.http.error-page": "page" } });
+    stage.cluster.apply({ kind: "create-service", serviceId: serviceId("web"), spec });
+    expect(stage.flush()).to.deep.equal(["error-page:page"]);
+    stage.cluster.apply(createConfig("other"));
+    expect(stage.flush()).to.deep.equal([]);
+    const { version = 0 } = stage.cluster.view.configByName("page") ?? {};
+    const edited = { ...created.spec, data: Buffer.from("edited") };
+    stage.cluster.apply({
+      ...created,
+      kind: "update-config",
+      version,
+      spec: edited,
+      isOther: true,
+    });
+    expect([...stage.flush(), ...stage.complete()]).to.deep.equal([
+      "error-page:page",
+      "error-page:page",
+    ]);
   });
 });
 

@@ -1,14 +1,18 @@
 /**
  * Distributes the certificates and keys of published TLS ports. Every node serves every port, so
  * every node gets them, and keeps them in memory only. They are sent separately from the routes,
- * because nodes pass routes on by gossip. The files of `skein.http.basic-auth` take the same way.
+ * because nodes pass routes on by gossip. The files of `skein.http.basic-auth` take the same way,
+ * and so do error pages, which would swell the routes.
  *
  * Invariant D13. A connected worker gets a certificate before any route that names it.
  */
 
+import type { Config } from "@skein/common/model/config";
 import { getCertificateSecretName } from "@skein/common/model/domain";
+import { readErrorPageDeliveryName, toErrorPageDeliveryName } from "@skein/common/model/error-page";
 import { readHtpasswdDeliveryName, toHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { parseIngressOptions } from "@skein/common/model/ingress-options";
+import type { Secret } from "@skein/common/model/secret";
 import type { Service } from "@skein/common/model/service";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
 import { listAcmeHosts } from "../../acme/records.ts";
@@ -18,7 +22,7 @@ import type { ClusterView, RowChange } from "../../store/view.ts";
 export class CertificateTable {
   private readonly view: ClusterView;
   private readonly open: SecretDecryptor;
-  /** The version of each secret that workers were sent last, by name. */
+  /** The version of each secret or config that workers were sent last, by name. */
   private sentVersions: ReadonlyMap<string, number>;
   private dirty = false;
 
@@ -29,7 +33,9 @@ export class CertificateTable {
   }
 
   changed({ table, before, after }: RowChange): void {
-    if (table === "secret") this.dirty ||= this.sentVersions.size > 0 || this.versions().size > 0;
+    if (table === "secret" || table === "config") {
+      this.dirty ||= this.sentVersions.size > 0 || this.versions().size > 0;
+    }
     if (table !== "service") return;
     // The table's name determines the type of its rows (store/view.ts).
     const rows = [before, after] as readonly (Service | undefined)[];
@@ -58,26 +64,38 @@ export class CertificateTable {
   private versions(): ReadonlyMap<string, number> {
     const names = new Set(this.view.services.list().flatMap(listDeliveredNames));
     const found = [...names].toSorted().flatMap((name) => {
-      const secret = this.view.secretByName(readHtpasswdDeliveryName(name) ?? name);
-      return secret === undefined ? [] : [[name, secret.version] as const];
+      const row = this.findPage(name) ?? this.findSecret(name);
+      return row === undefined ? [] : [[name, row.version] as const];
     });
     return new Map(found);
   }
 
   private messages(names: readonly string[]): readonly MessageToWorker[] {
     return names.flatMap((name) => {
-      const secret = this.view.secretByName(readHtpasswdDeliveryName(name) ?? name);
-      const data = secret === undefined ? undefined : this.open(secret.id, secret.spec.data);
+      const secret = this.findSecret(name);
+      const data = secret ? this.open(secret.id, secret.spec.data) : this.findPage(name)?.spec.data;
       return data === undefined ? [] : [{ kind: "certificate", name, data } as const];
     });
+  }
+
+  private findSecret(name: string): Secret | undefined {
+    return this.view.secretByName(readHtpasswdDeliveryName(name) ?? name);
+  }
+
+  private findPage(name: string): Config | undefined {
+    const config = readErrorPageDeliveryName(name);
+    return config === undefined ? undefined : this.view.configByName(config);
   }
 }
 
 function listDeliveredNames(service: Service | undefined): readonly string[] {
-  const users =
-    service?.removed === true ? undefined : service?.spec.labels["skein.http.basic-auth"];
-  const certificates = listCertificateNames(service);
-  return users === undefined ? certificates : [...certificates, toHtpasswdDeliveryName(users)];
+  if (service === undefined || service.removed === true) return [];
+  const { "skein.http.basic-auth": users, "skein.http.error-page": page } = service.spec.labels;
+  return [
+    ...listCertificateNames(service),
+    ...(users === undefined ? [] : [toHtpasswdDeliveryName(users)]),
+    ...(page === undefined ? [] : [toErrorPageDeliveryName(page)]),
+  ];
 }
 
 /** Names of the secrets that hold a service's certificates. Those of ACME may not exist yet. */

@@ -48,7 +48,8 @@ export const applyRemoveConfig: CommandHandler<"remove-config"> = (draft, comman
   if (config === undefined) return objectNotFound("config", configId);
   const users = draft.view.services
     .list()
-    .filter((row) => row.removed !== true && usesSecretOrConfig(row, configId));
+    .filter((row) => row.removed !== true)
+    .filter((row) => usesSecretOrConfig(row, configId) || usesAsPage(draft, row, config.spec.name));
   if (users.length > 0) return objectInUse("config", config.spec.name, users);
   draft.configs.remove(configId);
   return draft.accept(configId);
@@ -98,6 +99,13 @@ export const applyRemoveSecret: CommandHandler<"remove-secret"> = (draft, comman
 function usesOnPorts({ view }: StoreDraft, { spec }: Pick<Service, "spec">, name: string): boolean {
   const options = readStoredIngressOptions(view, spec.labels);
   return options?.certificates?.includes(name) === true || options?.http?.basicAuth === name;
+}
+
+/** True if the config is the service's error page, or that of its held change. */
+function usesAsPage({ view }: StoreDraft, { spec, held }: Service, name: string): boolean {
+  return [spec, held?.spec ?? spec].some(
+    ({ labels }) => readStoredIngressOptions(view, labels)?.errorPage === name,
+  );
 }
 
 /**

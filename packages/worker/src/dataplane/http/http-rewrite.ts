@@ -158,6 +158,7 @@ export interface OwnResponse {
   /** Further header lines. Each ends in CRLF. */
   readonly fields: string;
   readonly body: string;
+  readonly isHtml?: true;
   readonly advice?: Advice;
   /** Why the client is kept out, for the access log. */
   readonly refused?: string;
@@ -178,11 +179,12 @@ export function buildErrorResponse(
 
 /** `close` ends the connection, because later bytes might belong to the refused request. */
 export function formatOwnResponse(
-  { status, fields, body }: OwnResponse,
+  { status, fields, body, isHtml }: OwnResponse,
   { close, method }: { readonly close: boolean; readonly method: string },
 ): { readonly head: string; readonly body: string } {
   const ending = close ? "Connection: close\r\n" : "";
-  const content = `Content-Type: text/plain; charset=utf-8\r\nContent-Length: ${body.length}\r\n`;
+  const type = isHtml ? "text/html" : "text/plain";
+  const content = `Content-Type: ${type}; charset=utf-8\r\nContent-Length: ${body.length}\r\n`;
   const head = `HTTP/1.1 ${describeStatus(status)}\r\n${content}${fields}${ending}\r\n`;
   return { head, body: method === "HEAD" ? "" : body };
 }

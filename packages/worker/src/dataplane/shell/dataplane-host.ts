@@ -54,7 +54,7 @@ export interface DataPlaneOptions {
   /** Where access logs are written. */
   readonly accessDirectory: string;
   /** See `IngressDeps`. */
-  readonly bodyDirectory: string;
+  readonly stateDirectory: string;
   /** See `IngressDeps`. */
   readonly roundRobinPath?: string;
   /** See `PasswordThread`. */
@@ -130,10 +130,10 @@ export class DataPlaneHost {
     const files = { accessLogs: this.#accessLogs, log, metrics, clock };
     const passwords = new PasswordThread(files, options.passwordProgram);
     const backends = { tcp, connectUdp, dialer: this.#dialer, passwords };
-    const { roundRobinPath, bodyDirectory } = options;
+    const { roundRobinPath, stateDirectory } = options;
     this.#ingress = new Ingress({
       address: config.address,
-      bodyDirectory,
+      stateDirectory,
       findRoute: (port, request) => plane.findRoute(port, request),
       monitor: options.monitor,
       reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),

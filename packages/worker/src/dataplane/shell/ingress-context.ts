@@ -21,6 +21,7 @@ import type { AdmissionTicket, BufferAdmission } from "./buffer-admission.ts";
 import type { AccessLogs } from "./http/access-logs.ts";
 import type { BodyBuffers } from "./http/body-buffer.ts";
 import type { Compressor } from "./http/compressor.ts";
+import type { ErrorPages } from "./http/error-pages.ts";
 import type { LoadShedder, LoadShedderDeps } from "./http/load-shedder.ts";
 import type { TaskSession } from "./http/task-session.ts";
 import type { PasswordChecker } from "./passwords/password-thread.ts";
@@ -42,8 +43,8 @@ export interface IngressDeps extends LoadShedderDeps {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly accessLogs: AccessLogs;
-  /** Where the bodies of requests are buffered. */
-  readonly bodyDirectory: string;
+  /** Where the bodies of requests are buffered, and error pages are kept. */
+  readonly stateDirectory: string;
   /**
    * Path prefix of the `SharedRoundRobinCounter` files. Absent if this is the host's only node.
    */
@@ -120,6 +121,7 @@ export interface IngressContext extends Pick<IngressDeps, SharedDeps> {
   readonly shedder: LoadShedder;
   readonly admission: BufferAdmission;
   readonly gate: RequestGate;
+  readonly errorPages: ErrorPages;
   readonly pool: HttpConnectionPool;
   /** Idle HTTP/2 connections to tasks, for gRPC. */
   readonly sessions: HttpConnectionPool<TaskSession>;

@@ -1,8 +1,10 @@
 /** Listening sockets of published ports, and the clients they accept. Decides nothing. */
 
 import { closeSync } from "node:fs";
+import { join } from "node:path";
 import type { Timer } from "@skein/common/io/clock";
 import { mayRestrictMore } from "@skein/common/model/access";
+import { ERROR_PAGE_DIRECTORY, readErrorPageDeliveryName } from "@skein/common/model/error-page";
 import { readHtpasswdDeliveryName } from "@skein/common/model/htpasswd";
 import { DEFAULT_INGRESS } from "@skein/common/model/ingress-options";
 import { pollUntil } from "@skein/common/system/poll";
@@ -28,6 +30,7 @@ import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
 import { BufferAdmission } from "./buffer-admission.ts";
 import { Compressor } from "./http/compressor.ts";
+import { ErrorPages } from "./http/error-pages.ts";
 import { HttpConnection } from "./http/http-connection.ts";
 import { Http2Connection } from "./http/http2-connection.ts";
 import { LoadShedder, OVERLOADED } from "./http/load-shedder.ts";
@@ -124,10 +127,11 @@ export class Ingress {
       buffers: deps.buffers,
       admission: new BufferAdmission(deps),
       gate: new RequestGate(deps.log, deps.passwords),
+      errorPages: new ErrorPages(join(deps.stateDirectory, ERROR_PAGE_DIRECTORY), deps.log),
       pool: this.#pool,
       sessions: this.#sessions,
       largeHeads: new LargeHeadBudget(),
-      bodies: { directory: deps.bodyDirectory, arriving: new Set(), diskBytes: 0 },
+      bodies: { directory: deps.stateDirectory, arriving: new Set(), diskBytes: 0 },
       compressor: new Compressor(deps.clock, deps.metrics),
       now: () => deps.clock.now(),
       finished: (record) => this.#finished(record),
@@ -143,6 +147,7 @@ export class Ingress {
     const before = this.#plan.services;
     this.#plan = plan;
     this.#context.gate.serve(plan);
+    this.#context.errorPages.serve(plan);
     if (
       [...plan.services].some(([name, { http }]) => mayRestrictMore(http, before.get(name)?.http))
     ) {
@@ -161,6 +166,8 @@ export class Ingress {
   certificate({ name, data }: { readonly name: string; readonly data: Uint8Array }): void {
     const secret = readHtpasswdDeliveryName(name);
     if (secret !== undefined) return this.#context.gate.putUsers(secret, data);
+    const config = readErrorPageDeliveryName(name);
+    if (config !== undefined) return this.#context.errorPages.put(config, data);
     this.#tls.put(name, data);
     this.policy.keyArrived();
   }
@@ -308,6 +315,7 @@ export class Ingress {
       const now = clock.now();
       for (const client of this.#clients) client.tick(now);
       this.#context.admission.tick();
+      this.#context.errorPages.tick(now);
       this.#evidence.tick(now);
       this.entries.tick(now);
       const failing = this.#failing.takeChange(now, this.#plan);

@@ -32,6 +32,7 @@ import { claimRestoredCopy } from "../../volumes/shell/claim.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { getParameter, jsonBody, readFilters } from "../request.ts";
+import { validateConfigValue } from "../service-secrets.ts";
 import { checkPromotion } from "../workers/check-promotion.ts";
 
 const nodeList = linearizable((backend, request) => {
@@ -132,6 +133,7 @@ const configUpdate = idempotentWrite(
     const version = orThrow(parseObjectVersion("config", getParameter(request, "version")));
     const config = orThrow(resolveConfig(backend.view, request.subject));
     const command = orThrow(buildConfigUpdate(config, body, version));
+    if (command.isOther) orThrow(validateConfigValue(backend, command.spec));
     const operation = `update of config ${config.spec.name}`;
     const written = await proposeWrite(backend, request, { command, operation });
     return written.ok ? empty() : written.error;

@@ -2,7 +2,9 @@
 
 import { getLabelDefault } from "@skein/common/model/labels/read";
 import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../../limits.ts";
+import { FULL_ALLOWANCE } from "../../../pools/buffer-allowance.ts";
 import { findAddressRefusal } from "../../allowed-clients.ts";
+import { toErrorPage, wantsErrorPage } from "../../http/error-page.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../../http/http-head.ts";
 import {
   buildErrorResponse,
@@ -20,6 +22,7 @@ import { mayReachTask } from "../passwords/request-gate.ts";
 import { type Conn, type ConnEvents, EMPTY } from "../sockets/conn.ts";
 import { splice } from "../sockets/splice.ts";
 import { HttpExchange } from "./http-exchange.ts";
+import { OVERLOADED } from "./load-shedder.ts";
 
 /** Time from the first byte of a request's head to its last, which cuts off slow senders. */
 const HTTP_HEAD_WITHIN_MS = 10_000;
@@ -121,13 +124,29 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
     const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired(this.server);
     const explained = this.context.policy.explain(response, exchange?.service ?? "");
-    const { head: own, body } = formatOwnResponse(explained, { close, method });
+    const isPage = exchange !== undefined && wantsErrorPage(response, exchange.head);
+    const shown = isPage ? toErrorPage(explained, this.#findPage(exchange, response)) : explained;
+    const { head: own, body } = formatOwnResponse(shown, { close, method });
     const headers = this.context.options(exchange?.service ?? "").http?.responseHeaders;
     const head = headers ? setResponseHeaders(own, selectOwnResponseHeaders(headers)) : own;
     if (exchange !== undefined) exchange.headBytes += head.length;
     this.#refused = response.refused;
     this.conn.writeText(head + body);
     this.done(!close);
+  }
+
+  /** The service's own error page, if this client may see it and the node can afford to send it. */
+  #findPage(exchange: HttpExchange, response: OwnResponse): string | undefined {
+    const { service } = exchange;
+    const { buffers, errorPages } = this.context;
+    const options = this.context.options(service);
+    if (options.errorPage === undefined || !mayReachTask(options, exchange)) return undefined;
+    if (response === OVERLOADED) return undefined;
+    // What clients are slow to take counts against the service's buffers. Its pages stop long
+    // before those are used up, so they make no request wait.
+    this.conn.meter?.open(buffers, service);
+    const hasRoom = buffers.getAllowance(service) === FULL_ALLOWANCE;
+    return hasRoom ? errorPages.get(options.errorPage) : undefined;
   }
 
   tunnel(upstream: Conn, early: Buffer): void {

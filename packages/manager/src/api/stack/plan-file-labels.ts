@@ -1,6 +1,7 @@
 /**
- * Points the labels that name a stack's secret at its current version. New contents get a new name,
- * and the previous secret would still let a removed user in, or serve an expired certificate.
+ * Points the labels that name a stack's secret or config at its current version. New contents get a
+ * new name, and the previous secret would still let a removed user in, or serve an expired
+ * certificate.
  */
 
 import { findLabelRow } from "@skein/common/model/labels/read";
@@ -12,30 +13,32 @@ import type { StackFilePlan } from "./plan-files.ts";
 import { belongsToStack, findStack } from "./types.ts";
 
 /**
- * A label names a secret of the file by its key, or by the name that Docker's CLI would give it.
- * Any other name is a secret of the cluster.
+ * A label names a secret or config of the file by its key, or by the name that Docker's CLI would
+ * give it. Any other name is one of the cluster.
  */
-export function resolveSecretLabels(
+export function resolveFileLabels(
   view: ClusterView,
   stackName: string,
   { services, files }: Pick<ComposeStack, "services" | "files">,
   names: StackFilePlan["names"],
 ): { readonly services: readonly StackService[]; readonly warnings: readonly string[] } {
-  const secrets = files.filter(({ kind }) => kind === "secrets");
   const deployed = findStack(view, stackName)?.revisions.at(-1)?.files;
   const warnings: string[] = [];
   const resolve = (service: string, label: string, written: string): string => {
-    const secret =
-      secrets.find(({ key }) => key === written) ??
-      secrets.find(({ key, name = `${stackName}_${key}` }) => name === written);
-    const current = (secret && names.get(`secrets/${secret.key}`)?.name) ?? written;
+    const kind = findLabelRow(label)?.configs ? "configs" : "secrets";
+    const ofKind = files.filter((file) => file.kind === kind);
+    const file =
+      ofKind.find(({ key }) => key === written) ??
+      ofKind.find(({ key, name = `${stackName}_${key}` }) => name === written);
+    const current = (file && names.get(`${kind}/${file.key}`)?.name) ?? written;
+    if (kind === "configs") return current;
     // Up to 0.9.0, a key in `skein.tls` named the cluster's secret. A service that has it keeps it.
     const used = splitLabelList(view.serviceByName(service)?.spec.labels[label]);
     const other = used.includes(written) && view.secretByName(written);
     const wasKey = deployed?.some(({ key, name }) => key === written && name !== written);
     if (!other || !wasKey || belongsToStack(stackName, other.spec.labels)) return current;
-    if (secret && current !== written) {
-      const own = secret.name ?? `${stackName}_${secret.key}`;
+    if (file && current !== written) {
+      const own = file.name ?? `${stackName}_${file.key}`;
       warnings.push(
         `service ${service}: ${label} keeps the cluster's secret ${written}. ` +
           `For the file's, write ${own}`,
@@ -46,20 +49,21 @@ export function resolveSecretLabels(
   const resolved = services.map((service) => {
     const entries = Object.entries(service.deploy.labels).map(([label, text]) => [
       label,
-      mapSecretNames(label, text, (name) => resolve(`${stackName}_${service.key}`, label, name)),
+      mapFileNames(label, text, (name) => resolve(`${stackName}_${service.key}`, label, name)),
     ]);
     return { ...service, deploy: { ...service.deploy, labels: Object.fromEntries(entries) } };
   });
   return { services: resolved, warnings };
 }
 
-/** Returns the text of a label that names no secrets unchanged. */
-export function mapSecretNames(
+/** Returns the text of a label that names no secret or config unchanged. */
+export function mapFileNames(
   label: string,
   text: string,
   rename: (name: string) => string,
 ): string {
-  if (findLabelRow(label)?.secrets === undefined) return text;
+  const { secrets, configs } = findLabelRow(label) ?? {};
+  if ((secrets ?? configs) === undefined) return text;
   return text.replaceAll(/[^,]+/g, (written) => {
     const name = rename(written.trim());
     return name === written.trim() ? written : name;
