@@ -22,15 +22,24 @@ const SCRIPT_BYTES = 100_000;
 const WARM_UP_RUNS = 3;
 const CHROMIUM_ENCODINGS = "gzip, deflate, br, zstd";
 
+/** Below /new, no block of a response is like an earlier one. */
 const TASK = `const script = require("fs").readFileSync(process.env.SCRIPT);
+let count = 0;
+const change = () => {
+  const copy = Buffer.from(script);
+  for (let at = 0; at < copy.length; at += 16384) copy.write(String(count++), at);
+  return copy;
+};
 require("http")
-  .createServer((request, response) =>
-    response.setHeader("Content-Type", "text/javascript").end(script))
+  .createServer(({ url }, response) =>
+    response.setHeader("Content-Type", "text/javascript").end(url === "/new" ? change() : script))
   .listen(Number(process.argv[1]), process.argv[2]);`;
 
 const LOADS = [
-  { name: "one client", connections: 1, streams: 1 },
-  { name: "32 open", connections: 8, streams: 4 },
+  { name: "The same script, one client", path: "/", connections: 1, streams: 1 },
+  { name: "The same script, 32 open", path: "/", connections: 8, streams: 4 },
+  { name: "New scripts, one client", path: "/new", connections: 1, streams: 1 },
+  { name: "New scripts, 32 open", path: "/new", connections: 8, streams: 4 },
 ];
 const FIGURES = [
   { field: "rate", suffix: "", unit: "requests/s", better: "higher" },
@@ -104,7 +113,7 @@ async function compare(
   paths: readonly EncodingPath[],
 ): Promise<void> {
   const run = ({ url, pids, acceptEncoding }: EncodingPath) =>
-    runH2load(url, pids, { ...load, acceptEncoding });
+    runH2load(`${url}${load.path}`, pids, { ...load, acceptEncoding });
   // After a rest, Skein takes the first second of load for a burst.
   const runLoaded = async (path: EncodingPath) => {
     if (path === paths[0]) await run(path);
@@ -114,7 +123,7 @@ async function compare(
   const [ours = [], ...theirs] = await takeTurns(rounds, paths, runLoaded);
 
   for (const { field, suffix, unit, better } of FIGURES) {
-    const name = `Script of 100 kB, ${load.name}${suffix}`;
+    const name = `${load.name}${suffix}`;
     for (const [at, samples] of theirs.entries()) {
       const peer = { name: paths[at + 1]?.name ?? "", values: samples.map((it) => it[field]) };
       const values = ours.map((it) => it[field]);

@@ -105,6 +105,20 @@ export const README_ROWS: readonly ReadmeRow[] = [
     scale: "rate",
   },
   {
+    label: "Compressed responses a second to one client, of the same 100 kB script",
+    bench: "compression",
+    case: "The same script, one client",
+    peers: ["Caddy with zstd"],
+    scale: "smallRate",
+  },
+  {
+    label: "The same, if every response is new",
+    bench: "compression",
+    case: "New scripts, one client",
+    peers: ["Caddy with zstd"],
+    scale: "smallRate",
+  },
+  {
     label: "CPU time that 10,000 unchanged files add to an edit",
     bench: "edit-loop",
     case: "what the 10,000 unchanged files add",

@@ -27,10 +27,11 @@ TLS and HTTP/2, with Chromium's \`Accept-Encoding\`. Skein has the task on the s
 gzip. Caddy has \`encode zstd gzip\`, and is also measured with a client that accepts only gzip.
 Caddy has one core, and Skein compresses in threads beside its proxy.
 
-One client has a single request open, and gets every response compressed. 32 open requests are more
-than either can compress at once. Caddy lets them wait, and Skein sends the excess uncompressed, so
-read that rate together with its size. The sizes include the parts of responses that were open when
-a turn ended.`;
+Skein compresses the same script only once, and Caddy each time. New scripts differ in every block,
+as pages and JSON do. One client has a single request open, and gets every response compressed. 32
+open requests for new scripts are more than either can compress at once. Caddy lets them wait, and
+Skein sends the excess uncompressed, so read that rate together with its size. The sizes include
+the parts of responses that were open when a turn ended.`;
 
 const BALANCING_METHOD = `The requests and the task are those of a browser, above. Two services
 have a replica on each of three workers. One has \`skein.lb.policy=prefer-local\`, and the other the

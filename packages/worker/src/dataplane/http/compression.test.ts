@@ -1,6 +1,11 @@
 import type { CompressionMode } from "@skein/common/model/ingress-options";
 import { expect } from "chai";
-import { chooseCompressionMode, planCompression, restoreEntityTags } from "./compression.ts";
+import {
+  chooseCompressionMode,
+  isSharedAsset,
+  planCompression,
+  restoreEntityTags,
+} from "./compression.ts";
 import { parseRequestHeadText, parseResponseHeadText, type RequestHead } from "./http-head.ts";
 
 const GZIP = "Accept-Encoding: gzip";
@@ -39,6 +44,18 @@ function plan(fields: readonly string[], exchange: Exchange = {}) {
 }
 
 describe("compression of responses", () => {
+  it("keeps the blocks only of assets that have a length and are for everyone", () => {
+    const isShared = (...fields: string[]) => {
+      const parsed = parseResponseHeadText(["HTTP/1.1 200 X", ...fields, ""].join("\r\n"), "GET");
+      return parsed.kind === "head" && isSharedAsset(parsed.head);
+    };
+    const [css, length] = ["Content-Type: text/css", "Content-Length: 900"];
+    expect(isShared(css, length)).to.equal(true);
+    expect(isShared(css, "Transfer-Encoding: chunked")).to.equal(false);
+    expect(isShared(css, length, "Cache-Control: private")).to.equal(false);
+    expect(isShared("Content-Type: application/json", length)).to.equal(false);
+  });
+
   it("is on for the assets of a domain, unless the label says otherwise", () => {
     const domain = { thumbprint: undefined };
     expect(chooseCompressionMode({ options: {}, domain })).to.equal("assets");

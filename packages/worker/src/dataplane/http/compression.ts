@@ -53,6 +53,12 @@ export function chooseCompressionMode(route: {
   return route.options.compress ?? (route.domain === undefined ? "off" : "assets");
 }
 
+/** True for a file that many clients probably get, so that its blocks are worth keeping. */
+export function isSharedAsset({ framing, fields: { list } }: ResponseHead): boolean {
+  if (framing.kind !== "length") return false;
+  return hasCompressibleType("assets", list) && !isExempt("assets", list);
+}
+
 /** True if `early`, the bytes that came with the head, is a whole short body in chunks. */
 export function isTinyBody({ framing }: ResponseHead, early: Buffer): boolean {
   if (framing.kind !== "chunked" || early.length >= COMPRESSED_BYTES_MIN) return false;

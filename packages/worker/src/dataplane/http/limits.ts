@@ -36,5 +36,7 @@ export const SITE_PROBES_MAX = 32;
 export const COMPRESSED_BYTES_MIN = 512;
 /** Threads of libuv that compress at once. Files, DNS and crypto keep the others. */
 export const COMPRESSION_THREADS_MAX = 4;
+/** Compressed blocks of assets that a node keeps, of at most 32 KiB each. */
+export const COMPRESSION_CACHE_BLOCKS_MAX = 512;
 /** Bytes of responses that wait to be compressed: about a tenth of a second of work. */
 export const COMPRESSION_QUEUE_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { constants, gunzipSync, gzipSync } from "node:zlib";
 import { must } from "@skein/common/assert";
 import { systemClock } from "@skein/common/system/system-clock";
@@ -13,6 +13,8 @@ import { GzipBody } from "./gzip-body.ts";
 const CLOCK = systemClock();
 const TEXT = Buffer.from(Array.from({ length: 60_000 }, (_, at) => `line ${at % 977}\n`).join(""));
 
+const createCompressor = () => new Compressor(CLOCK, { count: () => undefined });
+
 /** A body between a task and a client, with the real compressor. */
 class Rig {
   isBusy = false;
@@ -26,30 +28,40 @@ class Rig {
   });
   readonly sent = new HttpBodyReader({ kind: "chunked" });
   readonly parts: Buffer[] = [];
-  readonly #compressor = new Compressor(CLOCK, { count: () => undefined });
+  readonly #compressor: Compressor;
   readonly #reader = new HttpBodyReader({ kind: "until-close" });
   #blocks = 0;
-  readonly body = new GzipBody({
-    service: "a",
-    buffers: this.buffers,
-    compressor: { maybeDeflate: (block) => !this.isBusy && this.#deflate(block) },
-    task: { pause: () => (this.isTaskPaused = true), resume: () => (this.isTaskPaused = false) },
-    client: {
-      write: (bytes) => {
-        const fed = this.sent.feed(Buffer.from(bytes), (part) => this.parts.push(part));
-        expect(fed).to.deep.equal({ consumed: bytes.length });
-        return !this.isClientFull;
-      },
-    },
-  });
+  /** The blocks that have gone to a thread. */
+  deflations = 0;
+  readonly body: GzipBody;
 
-  #deflate(block: DeflateBlock): boolean {
-    this.#blocks += 1;
+  constructor({ isShared = false, service = "a", compressor = createCompressor() } = {}) {
+    this.#compressor = compressor;
+    this.body = new GzipBody({
+      service,
+      isShared,
+      buffers: this.buffers,
+      compressor: { deflate: (block) => (this.isBusy ? "busy" : this.#deflate(block)) },
+      task: { pause: () => (this.isTaskPaused = true), resume: () => (this.isTaskPaused = false) },
+      client: {
+        write: (bytes) => {
+          const fed = this.sent.feed(Buffer.from(bytes), (part) => this.parts.push(part));
+          expect(fed).to.deep.equal({ consumed: bytes.length });
+          return !this.isClientFull;
+        },
+      },
+    });
+  }
+
+  #deflate(block: DeflateBlock) {
     const done = (deflated: Buffer | undefined): void => {
       this.#blocks -= 1;
       block.done(must(deflated, "a compressed block"));
     };
-    return this.#compressor.maybeDeflate({ ...block, done });
+    const result = this.#compressor.deflate({ ...block, done });
+    if (result === "later") this.#blocks += 1;
+    if (result === "later") this.deflations += 1;
+    return result;
   }
 
   /** Overwrites the bytes afterwards, as the next read does. */
@@ -80,8 +92,10 @@ describe("a body that is sent as gzip", () => {
   it("arrives up to each pause, however it is cut and whenever the node is busy", async () => {
     const bytes = fc.oneof(fc.nat(300), fc.nat(70_000), fc.constantFrom(32_768, 65_535, 65_536));
     const read = fc.record({ bytes, isBusy: fc.boolean(), pauses: fc.boolean() });
-    const property = fc.asyncProperty(fc.array(read, { maxLength: 7 }), async (reads) => {
-      const rig = new Rig();
+    const compressor = createCompressor();
+    const allReads = fc.array(read, { maxLength: 7 });
+    const property = fc.asyncProperty(allReads, fc.boolean(), async (reads, isShared) => {
+      const rig = new Rig({ isShared, compressor });
       let at = 0;
       for (const { bytes, isBusy, pauses } of reads) {
         rig.isBusy = isBusy;
@@ -89,6 +103,7 @@ describe("a body that is sent as gzip", () => {
         at += bytes;
         if (!pauses || at === 0) continue;
         await rig.settle();
+        if (isShared) await pause(10).then(() => rig.settle());
         expect(rig.read().equals(TEXT.subarray(0, at))).to.equal(true);
         expect(rig.isTaskPaused).to.equal(false);
       }
@@ -96,6 +111,25 @@ describe("a body that is sent as gzip", () => {
     });
     await fc.assert(property, { seed: 1, numRuns: 100 });
   }).timeout(30_000);
+
+  it("compresses an asset once for each service, however its reads are cut", async () => {
+    const compressor = createCompressor();
+    const send = async (text: Buffer, readBytes: number, service = "a") => {
+      const rig = new Rig({ isShared: true, compressor, service });
+      for (let at = 0; at < text.length; at += readBytes)
+        rig.feed(text.subarray(at, at + readBytes));
+      expect(gunzipSync(await rig.end()).equals(text)).to.equal(true);
+      return rig.deflations;
+    };
+    const text = TEXT.subarray(0, 200_000);
+    expect([await send(text, 65_536), await send(text, 7001)]).to.deep.equal([4, 0]);
+    expect(await send(text, 7001, "b")).to.equal(4);
+
+    // The end of the first block is also the dictionary of the second.
+    const edited = Buffer.from(text).fill("x", 65_000, 65_010);
+    expect(await send(edited, 30_000)).to.equal(2);
+    expect(await send(text.subarray(0, 131_072), 131_072)).to.be.at.most(1);
+  });
 
   it("is about as small in blocks as in one piece", async () => {
     const rig = new Rig();

@@ -1,6 +1,7 @@
 /**
  * Sends the body of one response as gzip (RFC 1952), in chunks. Whatever the task has sent becomes
  * a block as soon as the previous block is done, so a pause of the task holds nothing back.
+ * An asset is cut at fixed offsets instead, so that the compressor knows its blocks the next time.
  *
  * Each block is compressed by itself, with the bytes before it as its dictionary. So a response
  * keeps no state in zlib, and one that waits for its client or its task holds only that dictionary.
@@ -21,12 +22,17 @@ const DICTIONARY_BYTES = 32 * 1024;
 const STORED_BYTES_MAX = 0xffff;
 /** A shorter block is not worth the trip to a thread. */
 const DEFLATED_BYTES_MIN = 128;
+const SHARED_BLOCK_BYTES = 64 * 1024;
+/** The start of an asset's block waits this long for the rest. Then the task has paused. */
+const SHARED_BLOCK_WAIT_MS = 5;
 
 export interface GzipBodyDeps {
   readonly service: string;
+  /** See `isSharedAsset`. */
+  readonly isShared: boolean;
   readonly client: Pick<Conn, "write">;
   readonly task: Pick<Conn, "pause" | "resume">;
-  readonly compressor: Pick<Compressor, "maybeDeflate">;
+  readonly compressor: Pick<Compressor, "deflate">;
   readonly buffers: BufferBudget;
 }
 
@@ -44,8 +50,10 @@ export class GzipBody {
   #checksum = 0;
   #contentBytes = 0;
   #hasHeader = false;
+  #hasLastBlock = false;
   #isDeflating = false;
   #isClientFull = false;
+  #flushTimer: NodeJS.Timeout | undefined;
   /** Set once the task has sent the whole body. Its connection may then serve another request. */
   #ending: Ending | undefined;
   #isClosed = false;
@@ -84,6 +92,7 @@ export class GzipBody {
   close(): void {
     this.#isClosed = true;
     this.#pending = [];
+    clearTimeout(this.#flushTimer);
     this.#meter.close();
   }
 
@@ -95,38 +104,67 @@ export class GzipBody {
     if (!this.#isClosed && this.#ending === undefined && !this.#isFull()) this.#deps.task.resume();
   }
 
-  #advance(): void {
+  #advance(hasPaused = false): void {
+    while (!this.#isClosed && !this.#isDeflating && !this.#hasLastBlock) {
+      const bytes = this.#chooseBlockBytes(hasPaused);
+      if (bytes === undefined) break;
+      clearTimeout(this.#flushTimer);
+      this.#flushTimer = undefined;
+      this.#startBlock(bytes);
+    }
     if (this.#isClosed) return;
-    const hasBlock = this.#pendingBytes > 0 || this.#ending !== undefined;
-    if (hasBlock && !this.#isDeflating) this.#startBlock();
+
+    if (this.#pendingBytes > 0 && !this.#isDeflating)
+      this.#flushTimer ??= setTimeout(() => this.#advance(true), SHARED_BLOCK_WAIT_MS);
     this.#meter.set(this.#pendingBytes + this.#dictionary.length);
   }
 
-  #startBlock(): void {
-    const { service, compressor } = this.#deps;
-    const [first = EMPTY, second] = this.#pending;
-    const content = second === undefined ? first : Buffer.concat(this.#pending);
-    const dictionary = this.#dictionary;
-    const ending = this.#ending;
-    const isLast = ending !== undefined;
-    this.#pending = [];
-    this.#pendingBytes = 0;
-    this.#dictionary = isLast ? EMPTY : slideDictionary(dictionary, content);
-    this.#contentBytes += content.length;
-    // Node.js returns 0 for some empty buffers, and not the checksum so far.
-    if (content.length > 0) this.#checksum = crc32(content, this.#checksum);
+  /** The size of the next block. Undefined if it needs more bytes. */
+  #chooseBlockBytes(hasPaused: boolean): number | undefined {
+    const bytes = this.#pendingBytes;
+    const missing = SHARED_BLOCK_BYTES - (this.#contentBytes % SHARED_BLOCK_BYTES);
+    const { isShared } = this.#deps;
+    if (isShared && bytes >= missing) return missing;
+    if (this.#ending !== undefined) return bytes;
+    if (bytes === 0) return undefined;
+    return !isShared || hasPaused || this.#isFull() ? bytes : undefined;
+  }
 
+  #takePending(bytes: number): Buffer {
+    const [first = EMPTY, second] = this.#pending;
+    const all = second === undefined ? first : Buffer.concat(this.#pending);
+    this.#pending = bytes < all.length ? [all.subarray(bytes)] : [];
+    this.#pendingBytes -= bytes;
+    return all.subarray(0, bytes);
+  }
+
+  #startBlock(bytes: number): void {
+    const { service, compressor } = this.#deps;
+    const content = this.#takePending(bytes);
+    const dictionary = this.#dictionary;
+    const ending = this.#pendingBytes === 0 ? this.#ending : undefined;
+    const isLast = ending !== undefined;
+    const isAligned = this.#contentBytes % SHARED_BLOCK_BYTES === 0;
+    const isShared = this.#deps.isShared && isAligned && (isLast || bytes === SHARED_BLOCK_BYTES);
+    this.#hasLastBlock = isLast;
+    this.#dictionary = isLast ? EMPTY : slideDictionary(dictionary, content);
+    this.#contentBytes += bytes;
+    // Node.js returns 0 for some empty buffers, and not the checksum so far.
+    if (bytes > 0) this.#checksum = crc32(content, this.#checksum);
+
+    const send = (deflated: Buffer | undefined): void =>
+      this.#send(deflated === undefined ? store(content, isLast) : [deflated], ending);
     const done = (deflated: Buffer | undefined): void => {
       this.#isDeflating = false;
       if (this.#isClosed) return;
-      this.#send(deflated === undefined ? store(content, isLast) : [deflated], ending);
-      if (isLast) return;
+      send(deflated);
       this.#advance();
       this.#resumeTask();
     };
-    const block = { service, bytes: content.length, content, dictionary, isLast, done };
-    this.#isDeflating = content.length >= DEFLATED_BYTES_MIN && compressor.maybeDeflate(block);
-    if (!this.#isDeflating) this.#send(store(content, isLast), ending);
+    const block = { service, bytes, content, dictionary, isLast, isShared, done };
+    const result = bytes < DEFLATED_BYTES_MIN ? "busy" : compressor.deflate(block);
+    if (result === "later") this.#isDeflating = true;
+    else send(result === "busy" ? undefined : result);
   }
 
   #send(blocks: readonly Buffer[], ending: Ending | undefined): void {

@@ -15,6 +15,7 @@ import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
 import { stickyCookieValue } from "../../balancer.ts";
 import {
   chooseCompressionMode,
+  isSharedAsset,
   isTinyBody,
   planCompression,
   restoreEntityTags,
@@ -409,7 +410,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     const plan = planCompression(this.#compression, this.head, response, mayEncode);
     if (plan?.encodesBody === true) {
       const task = must(this.#upstream, "the task of a response");
-      this.#gzip = new GzipBody({ service, client, task, compressor, buffers });
+      const isShared = isSharedAsset(response);
+      this.#gzip = new GzipBody({ service, isShared, client, task, compressor, buffers });
     }
     return plan?.changes;
   }
