@@ -11,8 +11,8 @@ const LABEL_WARNINGS_MAX = 10;
 const NAME_LENGTH_MAX = 64;
 
 /**
- * A wrong name of these forms is an error, and any other a warning. They grow only by the exact name
- * of a new protection, because a spec that a release has accepted must still update.
+ * A wrong name of these forms is an error, and any other a warning. They grow only by the exact
+ * name of a new protection, because a spec that a release has accepted must still update.
  */
 const REFUSED_NAMES: Partial<Record<LabelPlace, RegExp>> = {
   service: /^skein\.((update|placement|snapshot)\b|schedule|singleton|lb\.|http\.)/,
