@@ -10,7 +10,7 @@ export const CLOCK_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: JOB_TIMES,
-        from: "  return listGaps(service).some(({ from, to }) => from <= time && time <= to);",
+        from: "  return listJobGaps(service).some(({ from, to }) => from <= time && time <= to);",
         to: "  return false;",
       },
     ],
@@ -22,7 +22,7 @@ export const CLOCK_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: JOB_TIMES,
-        from: "  return listGaps(service).some(({ from, to }) => from <= time && time <= to);",
+        from: "  return listJobGaps(service).some(({ from, to }) => from <= time && time <= to);",
         to: "  return true;",
       },
     ],

@@ -110,7 +110,7 @@ describe("a body that is sent as gzip", () => {
       expect(gunzipSync(await rig.end()).equals(TEXT.subarray(0, at))).to.equal(true);
     });
     await fc.assert(property, { seed: 1, numRuns: 100 });
-  }).timeout(30_000);
+  });
 
   it("compresses an asset once for each service, however its reads are cut", async () => {
     const compressor = createCompressor();
