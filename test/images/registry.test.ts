@@ -221,12 +221,21 @@ describe("images and a registry", function () {
     const body = { Compose: { services: { app: { image: "shop:v1", deploy: { replicas: 0 } } } } };
     const image = () =>
       docker("service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Image}} shop_app");
+    // The leader's own record of a deployment's end would conflict with the next request.
+    const write = async (path: string, options = {}) => {
+      const { status, message } = await cluster.request(`POST ${path}`, options);
+      expect(status, message).to.equal(200);
+      await until(30_000, "the deployment has ended", async () => {
+        const stack = await cluster.request("GET /skein/v1/stacks/shop");
+        return Object(stack.body).Supervised !== true;
+      });
+    };
     for (const source of [`${app}@${first}`, app]) {
       await docker(`tag ${source} shop:v1`);
-      await cluster.request("POST /skein/v1/stacks/shop", { body });
+      await write("/skein/v1/stacks/shop", { body });
     }
     expect(await image()).not.to.include(first);
-    await cluster.request("POST /skein/v1/stacks/shop/rollback");
+    await write("/skein/v1/stacks/shop/rollback");
     expect(await image()).to.equal(`shop:v1@${first}`);
   });
 
