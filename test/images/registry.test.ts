@@ -222,9 +222,9 @@ describe("images and a registry", function () {
     const image = () =>
       docker("service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Image}} shop_app");
     // The leader's own record of a deployment's end would conflict with the next request.
-    const write = async (path: string, options = {}) => {
+    const write = async (path: string, options: { body?: object } = {}) => {
       const { status, message } = await cluster.request(`POST ${path}`, options);
-      expect(status, message).to.equal(200);
+      expect(status, String(message)).to.equal(200);
       await until(30_000, "the deployment has ended", async () => {
         const stack = await cluster.request("GET /skein/v1/stacks/shop");
         return Object(stack.body).Supervised !== true;
