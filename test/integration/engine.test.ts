@@ -2,7 +2,7 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { taskId } from "@skein/common/ids";
 import { readUlimit } from "@skein/common/model/ulimit";
@@ -513,6 +513,42 @@ describe("the process engine", function () {
       await bench.until(() => ticks(task) > stopped, "another tick");
       await bench.engine.signal(task.taskId, "SIGKILL");
       await bench.event("exited", task.taskId);
+    });
+
+    describe("a task that is between vfork and exec", () => {
+      /** The child opens a FIFO before its exec. Until then, the parent cannot stop. */
+      async function startBlocked() {
+        const fifo = join(bench.directory, "fifo");
+        execFileSync("mkfifo", [fifo]);
+        const open = `(os.POSIX_SPAWN_OPEN, 0, '${fifo}', os.O_RDONLY, 0)`;
+        const spawn = `os.posix_spawnp('sleep', ['sleep', '1000'], os.environ, file_actions=[${open}])`;
+        const script = `import os; print('ready'); ${spawn}; print('spawned'); os.wait()`;
+        const task = shell(`exec python3 -uc "${script}"`);
+        await bench.started(task);
+        await bench.printed(task.taskId, "ready");
+        const isInVfork = ({ pid }) =>
+          stat(Number(stat(pid)[1]))[0] === "D" && stat(pid)[0] === "S";
+        await bench.until(() => listProcesses(task.taskId).some(isInVfork), "the vfork");
+        return { task, release: () => closeSync(openSync(fifo, "r+")) };
+      }
+
+      it("after the exec", async () => {
+        const { task, release } = await startBlocked();
+        setTimeout(release, 100);
+        expect(await bench.engine.pause(task.taskId, true)).to.equal(true);
+        expect(states(task).filter((state) => state === "T")).to.have.length(2);
+        await bench.engine.signal(task.taskId, "SIGKILL");
+        await bench.event("exited", task.taskId);
+      });
+
+      it("or fails, and leaves no stop signal pending", async () => {
+        const { task, release } = await startBlocked();
+        expect(await bench.engine.pause(task.taskId, true)).to.equal(false);
+        release();
+        await bench.printed(task.taskId, "spawned");
+        await bench.engine.signal(task.taskId, "SIGKILL");
+        await bench.event("exited", task.taskId);
+      });
     });
 
     it("and resumes what is asked to end, so that it can", async () => {

@@ -103,13 +103,17 @@ export class ProcessTrees {
   /**
    * Stops every process except the wrapper, including those started meanwhile. Returns false if one
    * keeps running. The wrapper only waits, and must remain able to report an exit.
+   *
+   * Parents stop first. A parent in `vfork` takes no signal until its child has called `exec`.
    */
   async freeze(tree: TaskProcessTree): Promise<boolean> {
     await this.#commandBegan(tree);
     for (let round = 0; round < FREEZE_ROUNDS_MAX; round += 1) {
       const active = (await this.#commands(tree)).filter(({ state }) => !isStoppedState(state));
       if (active.length === 0) return true;
-      for (const member of active) signalProcess(member, "SIGSTOP");
+      const pids = new Set(active.map(({ pid }) => pid));
+      const topmost = active.filter(({ parent }) => !pids.has(parent));
+      for (const member of topmost) signalProcess(member, "SIGSTOP");
       await this.#pause(COMMAND_START_POLL_MS);
     }
     return false;
@@ -117,11 +121,13 @@ export class ProcessTrees {
 
   /** Repeats until no process is stopped, because `script` stops itself when its command stops. */
   async thaw(tree: TaskProcessTree): Promise<void> {
+    // This also cancels a SIGSTOP that a process has not yet taken.
+    for (const member of await this.#commands(tree)) signalProcess(member, "SIGCONT");
     for (let round = 0; round < FREEZE_ROUNDS_MAX; round += 1) {
+      await this.#pause(COMMAND_START_POLL_MS);
       const stopped = (await this.#commands(tree)).filter(({ state }) => isStoppedState(state));
       if (stopped.length === 0) return;
       for (const member of stopped) signalProcess(member, "SIGCONT");
-      await this.#pause(COMMAND_START_POLL_MS);
     }
   }
 
