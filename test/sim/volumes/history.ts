@@ -22,9 +22,12 @@ export interface Placement {
   readonly volumes: readonly string[];
   /** Has the constraints that applied. */
   readonly rules: TaskSpec;
-  /** All services of that moment. */
+  /** The services that the scheduler may have seen. */
   readonly services: readonly ServiceSpec[];
 }
+
+/** An entry may be this long on its way, so the scheduler may not have seen a removal before it. */
+const PROPOSAL_MS = 1000;
 
 export class History {
   readonly placements = new Map<TaskId, Placement>();
@@ -35,6 +38,7 @@ export class History {
   /** Called when the leader lets a task start that it held back. */
   promoted: ((placement: Placement) => void) | undefined;
   readonly #createdAt = new Map<TaskId, number>();
+  readonly #removals: { readonly at: number; readonly spec: ServiceSpec }[] = [];
   readonly #world: World;
   #view: ClusterView | undefined;
   #index = 0;
@@ -76,7 +80,10 @@ export class History {
 
   #serviceChanged({ id, spec, removed }: Service, isGone: boolean): void {
     const now = this.#world.clock.now();
-    if ((removed || isGone) && !this.removedAt.has(id)) this.removedAt.set(id, now);
+    if ((removed || isGone) && !this.removedAt.has(id)) {
+      this.removedAt.set(id, now);
+      this.#removals.push({ at: now, spec });
+    }
     if (isShared(spec)) this.sharedUntil.set(id, Infinity);
     else if (this.sharedUntil.get(id) === Infinity) this.sharedUntil.set(id, now);
   }
@@ -102,18 +109,21 @@ export class History {
     const [first] =
       original && owner.mode.kind === "replicated" ? view.slotsOfService(original.id) : [];
     const number = spec.mode.kind === "replicated" ? task.slot : (first?.slot ?? 1);
+    // A restored cluster begins with tasks.
+    const createdAt = this.#createdAt.get(task.id) ?? 0;
+    const now = this.#world.clock.now();
+    const unseen = this.#removals.filter(({ at }) => at > Math.max(createdAt, now - PROPOSAL_MS));
     return {
       task,
       machine,
-      // A restored cluster begins with tasks.
-      createdAt: this.#createdAt.get(task.id) ?? 0,
-      at: this.#world.clock.now(),
+      createdAt,
+      at: now,
       order: this.placements.size,
       owner,
       replica: `${owner.name}.${owner.mode.kind === "global" ? task.nodeId : number}`,
       volumes: listMountedVolumes(task),
       rules: getRules(view, task),
-      services: this.services.map((service) => service.spec),
+      services: [...this.services, ...unseen].map((service) => service.spec),
     };
   }
 }
