@@ -19,7 +19,7 @@ import {
 } from "../support/last-release.ts";
 import { pause } from "../support/wait.ts";
 import * as materials from "./materials.ts";
-import { ALL, DEADLINE_MS, DOMAIN, poll, useSite } from "./site.ts";
+import { ALL, DEADLINE_MS, DOMAIN, poll, readProductionCompose, useSite } from "./site.ts";
 
 const CERTIFICATE_SECONDS = 86_400;
 const CLIENT_TIMEOUT_MS = 8000;
@@ -85,6 +85,7 @@ describe("a deployment in production", function () {
     materials.writeApp(site.app, 1, "");
     const start = (role: string) => `#!/bin/sh\nexec node app.cjs ${role}\n`;
     materials.writeFiles(site.app, {
+      "compose.yml": readProductionCompose(old?.root),
       "app.cjs": FAULTY_APP,
       serve: start("web"),
       migrate: start("migrate"),
@@ -134,6 +135,15 @@ describe("a deployment in production", function () {
     expect(output, output).to.match(/shop_web: the trial has ended: 0 of \d+ requests.*exit 0\n$/s);
     expect(lost).to.deep.equal([]);
     await expectVersion(3);
+  });
+
+  it("moves the password into a secret, as this version's file has it", async () => {
+    materials.writeFiles(site.app, { "compose.yml": readProductionCompose() });
+    const { output, lost } = await withVisitors(() => deploy(4, {}));
+    expect(output, output).to.match(/exit 0\n$/);
+    expect(lost).to.deep.equal([]);
+    expect(await site.laptop("skein exec shop_db cat /run/secrets/db_password")).to.equal("sesame");
+    await expectVersion(4);
   });
 
   it("leaves the data, the standby and the backups intact", async () => {

@@ -38,6 +38,6 @@ describe("the drill", function () {
     await site.createCluster(release?.root);
     await site.importPostgres();
     await site.selectPebble();
-    await new Drill(site).run({ seconds: SECONDS, startsOnLastRelease: release !== undefined });
+    await new Drill(site).run({ seconds: SECONDS, release: release?.root });
   });
 });

@@ -51,10 +51,16 @@ export function readBlocks(heading: string, language = "sh"): readonly string[] 
   return blocks.map(([, block = ""]) => block);
 }
 
-export const SHOP_COMPOSE = readFileSync(join(ROOT, "examples/shop/compose.yml"), "utf8");
+const readShop = (checkout: string) =>
+  readFileSync(join(checkout, "examples/shop/compose.yml"), "utf8");
 
-/** The shop's file with the lines that the page adds. */
-export const PRODUCTION_COMPOSE = addKeys(SHOP_COMPOSE, listBlocks(PAGE)[0]?.text ?? "");
+/** The shop's file with the lines that the page adds. An older release needs its own shop. */
+export function readProductionCompose(checkout = ROOT): string {
+  return addKeys(readShop(checkout), listBlocks(PAGE)[0]?.text ?? "");
+}
+
+export const SHOP_COMPOSE = readShop(ROOT);
+export const PRODUCTION_COMPOSE = readProductionCompose();
 
 /** Like `until`, for a check that starts a program or makes a request. */
 export function poll<T>(

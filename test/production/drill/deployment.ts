@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { addKeys } from "../../support/manual-blocks.ts";
 import { writeApp, writeFiles, writeOverride } from "../materials.ts";
-import { DATABASE_AT, PRODUCTION_COMPOSE, type Site } from "../site.ts";
+import { DATABASE_AT, readProductionCompose, type Site } from "../site.ts";
 
 /** Without a unique constraint, so that it shows a duplicate. */
 const MIGRATION = "CREATE TABLE IF NOT EXISTS posts (number integer)";
@@ -17,7 +17,8 @@ export function getArrivalsFile({ home }: Site): string {
   return join(home, "arrivals");
 }
 
-export async function writeDrillApp(site: Site, version: number): Promise<void> {
+/** The Compose file is that of `checkout`, if one is given. */
+export async function writeDrillApp(site: Site, version: number, checkout?: string): Promise<void> {
   writeApp(site.app, version, MIGRATION);
   appendFileSync(getArrivalsFile(site), "");
   const web = {
@@ -27,7 +28,7 @@ export async function writeDrillApp(site: Site, version: number): Promise<void> 
   // The database must restart without a leader, which a volume with a standby does not.
   const placement = `placement: { constraints: [node.hostname == server-${DATABASE_AT}] }`;
   const compose = addKeys(
-    PRODUCTION_COMPOSE.replace(/^.* skein\.snapshot\.schedule: .*\n/m, ""),
+    readProductionCompose(checkout).replace(/^.* skein\.snapshot\.schedule: .*\n/m, ""),
     `services: { db: { deploy: { ${placement} } } }`,
   );
   writeFiles(site.app, {

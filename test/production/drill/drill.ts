@@ -38,7 +38,8 @@ const DEPLOYMENT: plan.Step = { kind: "deploy", at: DATABASE_AT, holdMs: 0 };
 export interface DrillOptions {
   /** After the first round, steps begin until this time has passed. */
   readonly seconds: number;
-  readonly startsOnLastRelease: boolean;
+  /** The checkout of the last release, if the servers start with it. */
+  readonly release?: string | undefined;
 }
 
 export class Drill {
@@ -56,7 +57,8 @@ export class Drill {
   /** Deploys the drill's app, and then runs the steps. */
   async run(options: DrillOptions): Promise<void> {
     const checker = this.#checker;
-    this.#steps.isOnLastRelease = options.startsOnLastRelease;
+    this.#steps.isOnLastRelease = options.release !== undefined;
+    this.#steps.checkout = options.release;
     await this.#steps.deploy();
     // Unlike the published image, this one does not sync the database that it creates.
     await this.#site.server(DATABASE_AT).sh("sync -f /var/lib/skein");
@@ -86,9 +88,9 @@ export class Drill {
     await this.#checker.endStep([]);
   }
 
-  async #runSteps({ seconds, startsOnLastRelease }: DrillOptions): Promise<void> {
+  async #runSteps({ seconds, release }: DrillOptions): Promise<void> {
     const end = performance.now() + seconds * 1000;
-    for (const step of plan.CHOSEN_STEPS ?? plan.planFirstRound(startsOnLastRelease)) {
+    for (const step of plan.CHOSEN_STEPS ?? plan.planFirstRound(release !== undefined)) {
       await this.#runStep(step);
     }
     if (plan.CHOSEN_STEPS !== undefined) return;

@@ -23,6 +23,8 @@ type Touched = readonly number[];
 export class Steps {
   /** The servers run the last release, so the next upgrade is to this checkout. */
   isOnLastRelease = false;
+  /** The checkout whose Compose file is deployed, also after an upgrade. */
+  checkout: string | undefined;
   readonly #site: Site;
   readonly #checker: Checker;
   #version = 100;
@@ -57,7 +59,7 @@ export class Steps {
   /** No request may fail. */
   async deploy(): Promise<Touched> {
     this.#version += 1;
-    await writeDrillApp(this.#site, this.#version);
+    await writeDrillApp(this.#site, this.#version, this.checkout);
     await this.#site.laptop(readBlocks("Deploy a new version")[0]);
     return ALL;
   }
