@@ -42,7 +42,8 @@ describe("a worker of 0.2.0 that was left out of an upgrade", function () {
     await joinAsWorker(worker, manager);
     const port = await findFreePort();
     const user = process.getuid?.() === 0 ? " --user root" : "";
-    const flags = `--name web --constraint node.role==manager -p ${port}:3000${user}`;
+    // That release cannot carry requests to a new node, so it serves only its own task.
+    const flags = `--name web --constraint node.role==worker -p ${port}:3000${user}`;
     await skein(manager, `run ${flags} --`, process.execPath, "-e", SERVER);
 
     await manager.stop();
@@ -52,7 +53,7 @@ describe("a worker of 0.2.0 that was left out of an upgrade", function () {
       const { Status } = (await manager.request(`GET /nodes/${worker.name}`)).body as ApiNode;
       return Status.Message?.includes("it runs Skein 0.2.0");
     });
-    await waitForRoutes(machines, { port, limitMs: DEADLINE_MS });
+    await waitForRoutes([worker], { port, limitMs: DEADLINE_MS });
 
     const users = join(built.root, "users");
     writeFileSync(users, `ann:${HASH}`);
