@@ -1,5 +1,5 @@
 /** A forced new cluster keeps the newest log, and the printed steps end a split brain. */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { numberAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
@@ -60,12 +60,16 @@ describe("a forced new cluster on servers", function () {
       const [second] = old;
       await switchOff(old);
       await waitForStatus(forced, "no leader");
+      const configFile = join(forced.directory, "node.json");
+      const config = readFileSync(configFile);
       await run(forced, "force-new-cluster");
       await run(forced, "node", "rm", "--force", "host-2", "host-3");
       await write(forced, "of-forced");
 
       // The sides take turns, in place of a partition.
       await switchOff([forced]);
+      // As if the worker had not yet saved the new list of managers.
+      writeFileSync(configFile, config);
       await Promise.all(old.map((machine) => machine.start()));
       await write(second, "of-old");
       if (keepsForced) await run(second, "node", "rm", "--force", "host-1");

@@ -17,6 +17,7 @@ import { RelayNetwork } from "@skein/common/relay/relay-network";
 import { RelayServer } from "@skein/common/relay/relay-server";
 import { decodeWith } from "@skein/common/schema";
 import { parseApiPortFlag, saveApiPort } from "@skein/common/system/config/api-port";
+import { readDroppedMembers } from "@skein/common/system/config/dropped-members";
 import { addKnownManagers, readNodeConfigFile } from "@skein/common/system/config/node-file";
 import {
   explainRemoval,
@@ -73,7 +74,6 @@ import { listManagerAddresses } from "./replication/redirect.ts";
 import {
   loadLogIncarnation,
   markMemberStarted,
-  readDroppedMembers,
   replaceRaftMember,
 } from "./replication/shell/member-file.ts";
 import {

@@ -272,6 +272,7 @@ export class SimNode {
         this.#denied = removed;
         process.endpoint.setRemoved(removed);
       },
+      listDroppedManagers: () => this.#dropped,
       removed: () => this.#expelled(process, "removed"),
       ...this.#options.extras?.worker(this.name, process.clock),
     });

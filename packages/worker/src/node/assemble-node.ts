@@ -4,6 +4,7 @@
  */
 
 import { MACHINE_FAULTS_MAX } from "@skein/common/model/machine-fault";
+import { readDroppedMembers } from "@skein/common/system/config/dropped-members";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { countDeviceWrites } from "@skein/common/system/fs/file-system";
 import { setDiskFailed } from "@skein/common/system/fs/slow-disk";
@@ -260,6 +261,7 @@ function createWorker(
     gossipChanged: () => events.emit("gossiped"),
     managersListed: (addresses) => machine.setManagers(addresses),
     trusted: (notice) => events.emit("trusted", notice),
+    listDroppedManagers: () => readDroppedMembers(stateDir),
     removed: () => endRemovedManager(context),
     published: announcePorts(planes.dataPlane),
     countDeviceWrites: () => countDeviceWrites(stateDir),

@@ -10,13 +10,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "no
 import { dirname, join } from "node:path";
 import { type RaftId, raftId } from "@skein/common/ids";
 import type { Random } from "@skein/common/io/random";
-import { tryParseJson } from "@skein/common/json";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import { decodeWith, id } from "@skein/common/schema";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import type { RaftConfiguration } from "@skein/raft/protocol";
 import * as v from "valibot";
-import { type Suspect, suspectSchema } from "../suspects.ts";
 
 const memberSchema = v.object({ schema: v.literal(1), raftId: id<RaftId>(), begun: v.boolean() });
 
@@ -84,22 +82,6 @@ export function loadLogIncarnation(stateDir: string, random: Random): string {
   const created = random.id();
   writeFile(path, created);
   return created;
-}
-
-/** The members that a forced new cluster dropped. The log keeps only their ids. */
-export function readDroppedMembers(stateDir: string): readonly Suspect[] {
-  const path = droppedPath(stateDir);
-  const content = existsSync(path) && tryParseJson(readFileSync(path, "utf8"));
-  const dropped = decodeWith(v.array(suspectSchema), content);
-  return dropped.ok ? dropped.value : [];
-}
-
-export function addDroppedMembers(stateDir: string, members: readonly Suspect[]): void {
-  writeFile(droppedPath(stateDir), JSON.stringify([...readDroppedMembers(stateDir), ...members]));
-}
-
-function droppedPath(stateDir: string): string {
-  return join(raftLogDirectory(stateDir), "dropped.json");
 }
 
 export function raftLogDirectory(stateDir: string): string {

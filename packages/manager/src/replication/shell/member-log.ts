@@ -2,6 +2,7 @@
  * Opens a manager's log at startup. This determines the member's id, sets up a restored or forced
  * cluster, and handles a corrupt log.
  */
+
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -13,6 +14,7 @@ import type { Random } from "@skein/common/io/random";
 import { EMPTY_LOG_MESSAGE } from "@skein/common/model/manager-count";
 import type { NodeConfig } from "@skein/common/model/node-config";
 import type { Result } from "@skein/common/result";
+import { addDroppedMembers } from "@skein/common/system/config/dropped-members";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { createFileDisk } from "@skein/common/system/fs/file-disk";
 import { syncDirectory } from "@skein/common/system/fs/replace-file";
@@ -20,12 +22,7 @@ import { forceNewCluster } from "@skein/raft/force-new-cluster";
 import { type OpenedRaftStorage, openRaftStorage } from "@skein/raft/wal/open-storage";
 import type { StorageError } from "@skein/raft/wal/storage-error";
 import { listDroppedMembers } from "../suspects.ts";
-import {
-  addDroppedMembers,
-  loadRaftMember,
-  type RaftMemberFile,
-  replaceRaftMember,
-} from "./member-file.ts";
+import { loadRaftMember, type RaftMemberFile, replaceRaftMember } from "./member-file.ts";
 import { loadRestoredSnapshot, removeRestoreFile } from "./restored-state.ts";
 
 /** Ends the process with a one-line message for the user. */
