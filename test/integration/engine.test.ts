@@ -520,13 +520,13 @@ describe("the process engine", function () {
       async function startBlocked() {
         const fifo = join(bench.directory, "fifo");
         execFileSync("mkfifo", [fifo]);
-        const open = `(os.POSIX_SPAWN_OPEN, 0, '${fifo}', os.O_RDONLY, 0)`;
-        const spawn = `os.posix_spawnp('sleep', ['sleep', '1000'], os.environ, file_actions=[${open}])`;
+        const open = `file_actions=[(os.POSIX_SPAWN_OPEN, 0, '${fifo}', os.O_RDONLY, 0)]`;
+        const spawn = `os.posix_spawnp('sleep', ['sleep', '1000'], os.environ, ${open})`;
         const script = `import os; print('ready'); ${spawn}; print('spawned'); os.wait()`;
         const task = shell(`exec python3 -uc "${script}"`);
         await bench.started(task);
         await bench.printed(task.taskId, "ready");
-        const isInVfork = ({ pid }) =>
+        const isInVfork = ({ pid }: { pid: number }) =>
           stat(Number(stat(pid)[1]))[0] === "D" && stat(pid)[0] === "S";
         await bench.until(() => listProcesses(task.taskId).some(isInVfork), "the vfork");
         return { task, release: () => closeSync(openSync(fifo, "r+")) };
