@@ -16,6 +16,7 @@ const STEADY_VISITS = 20;
 const STATE = "~/.local/state/skein/default";
 const UP = "skein up --detach --no-dashboard";
 const FORCE = /run: skein force-new-cluster/;
+const REMOVE_ALL = /run: skein node rm --force manager-1 manager-2 manager-3 &&/;
 const REMOVE = /run: skein node rm --force \S+ &&/;
 
 interface Row {
@@ -61,7 +62,7 @@ const REPAIRS: readonly Row[] = [
     },
   },
   {
-    title: "ends the laptop's own leader when it reaches the one that pi forced",
+    title: "reports the laptop's own leader beside the one that pi forced, until it is given up",
     keepsVotes: true,
     async run(lan) {
       lan.unplug("laptop");
@@ -70,7 +71,17 @@ const REPAIRS: readonly Row[] = [
       await change(lan, "pi", "kept");
 
       lan.plug("laptop");
-      await expectSpreadCures(lan);
+      for (const name of MACHINES) await lan.waitForLine(name, "skein status", /two sides lead/);
+      expect(await lan.on.laptop.type("skein config ls")).to.include("dropped");
+
+      // The steps of docs/operations/nodes.md.
+      for (const name of ["manager-1", "manager-2", "manager-3"]) {
+        await lan.on.laptop.type(`skein kill ${name} && mv ${STATE}/${name} ~`);
+      }
+      await lan.follow(await lan.waitForLine("laptop", "skein status", REMOVE_ALL), REMOVE_ALL);
+      await lan.waitForLine("laptop", "skein status", /3 of 3 managers/);
+      await lan.follow(await lan.on.laptop.type("skein status"), /it was removed/i);
+      await expectWhole(lan);
       expect(await lan.on.laptop.type("skein config ls"))
         .to.include("kept")
         .and.not.include("dropped");
