@@ -73,17 +73,17 @@ describe("a deployment on trial during an upgrade", function () {
       after(() => cluster?.remove());
 
       it("if a new manager takes over from an old leader", async () => {
-        await cluster.restartFollowers(CHECKOUT);
+        await cluster.arrange({ leader: built.root, followers: CHECKOUT });
         await cluster.deployAcross({ ...mixed, returnsAs: built.root, commandOn: "follower" });
       });
 
       it("if an old manager takes over from a new leader", async () => {
-        await cluster.restartFollowers(built.root);
+        await cluster.arrange({ leader: CHECKOUT, followers: built.root });
         await cluster.deployAcross({ ...mixed, returnsAs: CHECKOUT, commandOn: "follower" });
       });
 
       it("if the last old manager, which runs the command, is upgraded", async () => {
-        await cluster.restartFollowers(CHECKOUT);
+        await cluster.arrange({ leader: built.root, followers: CHECKOUT });
         const upgraded = { quality, commandVersion: COMMAND_VERSION };
         await cluster.deployAcross({ ...upgraded, returnsAs: CHECKOUT, commandOn: "leader" });
       });
@@ -131,7 +131,17 @@ class TrialCluster {
     }
   }
 
-  async restartFollowers(root: string): Promise<void> {
+  /** A busy machine may have caused an election since the last handover. */
+  async arrange(roots: { readonly leader: string; readonly followers: string }): Promise<void> {
+    const leader = await this.#findLeader();
+    if (leader.root !== roots.leader) {
+      await this.#restartFollowers(roots.leader);
+      await this.#restart(leader, roots.followers);
+    }
+    await this.#restartFollowers(roots.followers);
+  }
+
+  async #restartFollowers(root: string): Promise<void> {
     const leader = await this.#findLeader();
     for (const machine of this.#machines) {
       if (machine !== leader && machine.root !== root) await this.#restart(machine, root);
