@@ -20,7 +20,7 @@ jobs:
       matrix:
         job: [gate, long, seeds, systemd, userland, real-images, real-programs, projects]
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     container:
       image: node:20-bookworm
       options: --privileged --init --volume /tmp --volume /var/cache
