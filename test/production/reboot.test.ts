@@ -41,7 +41,7 @@ describe("failover follows the machine", function () {
   async function post({ address }: Server, delayMs = 0): Promise<string> {
     const target = { host: address, port: 8080, path: `/${delayMs}`, method: "POST" };
     const [response] = await once(request({ ...target, agent: false }).end(), "response");
-    return text(response);
+    return `${await text(response)}${response.headers["skein-error"] ?? ""}`;
   }
 
   before(async () => {

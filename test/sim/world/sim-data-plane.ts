@@ -34,8 +34,11 @@ export class SimDataPlane implements DataPlaneChannel {
   post(message: MessageToDataPlane): void {
     if (message.kind === "routes") this.#routes = message.routes;
     if (message.kind === "task-gone") this.#tasks.delete(message.taskId);
-    if (message.kind !== "task" || this.#tasks.has(message.task.taskId)) return;
-    const { taskId } = message.task;
+    if (message.kind !== "task") return;
+    const { taskId, draining } = message.task;
+    const report = { kind: "draining", taskId, awaitsRequests: false } as const;
+    if (draining) this.#clock.deliver(10, () => this.#listener?.(report));
+    if (this.#tasks.has(taskId)) return;
     this.#tasks.add(taskId);
     this.#clock.deliver(10, () => this.#probe(taskId));
   }

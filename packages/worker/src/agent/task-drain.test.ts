@@ -72,8 +72,17 @@ class ServingTask {
 
 describe("the stop signal of a task in rotation", () => {
   it("follows the drain delay if the data plane reports no request", () => {
-    const { stoppedAt, notes } = new ServingTask().at(0, (task) => task.assign(STOP)).at(60_000);
+    const serving = new ServingTask().at(0, (task) => task.assign(STOP));
+    const { stoppedAt, notes } = serving.at(10, (task) => task.updateDrain(false)).at(60_000);
     expect({ stoppedAt, notes }).to.deep.equal({ stoppedAt: 500, notes: [] });
+  });
+
+  it("waits up to 2 s for the report of a data plane that stalls", () => {
+    const stop = () => new ServingTask().at(0, (task) => task.assign(STOP));
+    const report = (isBusy: boolean) => stop().at(1250, (task) => task.updateDrain(isBusy));
+    expect(stop().at(60_000).stoppedAt).to.equal(2000);
+    expect(report(false).at(60_000).stoppedAt).to.equal(1300);
+    expect(report(true).at(60_000).stoppedAt).to.equal(10_000);
   });
 
   it("does not come before the drain delay if the requests end earlier (T4)", () => {
@@ -130,6 +139,7 @@ describe("a task after its stop signal (T7)", () => {
 
   function ignoreSignal(order: Assignment, time = 1000): ServingTask {
     const serving = new ServingTask().at(0, (task) => task.assign(order));
+    serving.at(10, (task) => task.updateDrain(false));
     const event = { kind: "ignored-stop", taskId: T1 } as const;
     return serving.at(time, (task) => task.engine(event, serving.ctx()));
   }

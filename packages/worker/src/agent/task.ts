@@ -28,6 +28,7 @@ import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { earliest, type Instant, later, type WallTime } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
+import { DRAIN_ANSWER_MS, DRAIN_POLL_MS } from "../dataplane/drain-monitor.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { buildHealthCheckSpec } from "./check-spec.ts";
 import type { TaskFileValue } from "./file-values.ts";
@@ -92,6 +93,8 @@ export class AgentTask {
   private requestsUntil: Instant | undefined;
   /** The data plane's last report. */
   private awaitsRequests = false;
+  /** The end of the wait for its first report. */
+  private reportUntil: Instant | undefined;
   /** The drain delay is over, and the stop signal waits for open requests. */
   private isWaiting = false;
   private stopAsked = false;
@@ -312,6 +315,7 @@ export class AgentTask {
   /** Applies the data plane's report on the open requests of a draining task. */
   updateDrain(awaitsRequests: boolean): void {
     this.awaitsRequests = awaitsRequests;
+    this.reportUntil = undefined;
   }
 
   noteServerError(): void {
@@ -467,6 +471,9 @@ export class AgentTask {
       this.drainUntil = later(ctx.now, DRAIN_DELAY_MS);
       if (this.machineStops) this.drainTimeoutMs = getShutdownDrainMs(this.assigned);
       this.requestsUntil = later(ctx.now, this.drainTimeoutMs ?? 0);
+      if (this.assigned !== undefined && listTargetPorts(this.assigned).length > 0) {
+        this.reportUntil = earliest(this.requestsUntil, later(ctx.now, DRAIN_ANSWER_MS));
+      }
       this.amend({ inRotation: false, message: "draining" });
       this.announce(ctx);
     }
@@ -499,7 +506,12 @@ export class AgentTask {
     if (!isWaiting && ctx.now < until) return true;
     // Whoever stops only the worker has its own deadlines. A task that hangs finishes no request.
     const isStuck = this.health?.state === "unhealthy" || this.latest.paused === true;
-    if (!this.awaitsRequests || (this.leaving && !this.machineStops) || isStuck) return false;
+    if ((this.leaving && !this.machineStops) || isStuck) return false;
+    if (this.reportUntil !== undefined && ctx.now < this.reportUntil) {
+      this.drainUntil = earliest(this.reportUntil, later(ctx.now, DRAIN_POLL_MS));
+      return true;
+    }
+    if (!this.awaitsRequests) return false;
     if (ctx.now >= requestsUntil) {
       if (isWaiting) this.note(ctx, "warn", "stopping a task that still has open requests");
       return false;

@@ -3,7 +3,7 @@ import { nodeId, serviceId, type TaskId, taskId } from "@skein/common/ids";
 import { instant } from "@skein/common/time";
 import { expect } from "chai";
 import { DataPlane, type DataPlaneInput } from "./dataplane.ts";
-import { DRAIN_POLL_MS } from "./drain-monitor.ts";
+import { DRAIN_ANSWER_MS, DRAIN_POLL_MS } from "./drain-monitor.ts";
 
 const OLD = taskId("old");
 const NEW = taskId("new");
@@ -106,18 +106,22 @@ describe("a draining task in the data plane", () => {
     node.stream(10, 1);
     node.stream(11, 1);
     node.stream(12, 2);
-    expect(node.drain()).to.deep.equal(["ask 1", "ask 2", "stop"]);
-    expect([...node.answer(1, 2), ...node.answer(2, 1)]).to.deep.equal(["wait"]);
+    expect(node.drain()).to.deep.equal(["ask 1", "ask 2", "wait"]);
+    expect([...node.answer(1, 2), ...node.answer(2, 1)]).to.deep.equal([]);
     expect(node.poll()).to.deep.equal(["ask 1", "ask 2"]);
     expect(node.answer(1, 0)).to.deep.equal([]);
     expect(node.answer(2, 0)).to.deep.equal(["stop"]);
   });
 
-  it("does not wait for a node that never answers (N1)", () => {
+  it("waits only briefly for a node that never answers (N1)", () => {
     const node = new DrainingNode();
     node.stream(10, 1);
-    node.drain();
-    expect([...node.poll(), ...node.poll()]).to.deep.equal(["ask 1", "ask 1"]);
+    expect(node.drain()).to.deep.equal(["ask 1", "wait"]);
+    for (let at = DRAIN_POLL_MS; at < DRAIN_ANSWER_MS; at += DRAIN_POLL_MS) {
+      expect(node.poll()).to.deep.equal(["ask 1"]);
+    }
+    expect(node.poll()).to.deep.equal(["ask 1", "stop"]);
+    expect(node.answer(1, 1)).to.deep.equal(["wait"]);
   });
 
   it("forgets an answer when the link's streams have closed (N2)", () => {

@@ -4,7 +4,7 @@
  * that carry such streams (docs/internals/data-plane.md).
  *
  * Invariants:
- * N1. A link counts only from its first answer, so a silent node causes no wait.
+ * N1. A link that has not answered counts as busy, but only for DRAIN_ANSWER_MS.
  * N2. An answer counts only while its link has a stream to the task, so a dead node's expires.
  * N3. No request counts unless another task of the service serves.
  * N4. A task's first result is always reported, because the agent may hold an earlier process's.
@@ -15,6 +15,8 @@ import type { LocalTask, MessageFromDataPlane } from "./protocol.ts";
 
 /** Several polls fit into the agent's drain delay. */
 export const DRAIN_POLL_MS = 100;
+/** A data plane that stalls for up to this long loses no request to a task's stop signal. */
+export const DRAIN_ANSWER_MS = 2000;
 
 export type DrainEffect =
   /** Ask the other end of a link how many requests it has open to the task. */
@@ -34,10 +36,13 @@ export interface DrainMonitorDeps {
   readonly isServedElsewhere: (task: LocalTask) => boolean;
 }
 
+type LinkState = "unanswered" | "busy" | "idle";
+
 interface DrainingTask {
   readonly task: LocalTask;
-  /** The links with a stream to the task. True if the last answer named open requests. */
-  links: Map<number, boolean>;
+  /** The links with a stream to the task, each with its last answer. */
+  links: Map<number, LinkState>;
+  readonly answersUntil: Instant;
   reported: boolean | undefined;
 }
 
@@ -53,7 +58,8 @@ export class DrainMonitor {
   put(now: Instant, task: LocalTask): void {
     const { taskId } = task;
     if (!task.draining || task.targetPorts.length === 0) return this.remove(taskId);
-    this.#tasks.set(taskId, { task, links: new Map(), reported: undefined });
+    const answersUntil = later(now, DRAIN_ANSWER_MS);
+    this.#tasks.set(taskId, { task, links: new Map(), answersUntil, reported: undefined });
     this.#pollAt = now;
   }
 
@@ -65,7 +71,7 @@ export class DrainMonitor {
   answered(link: number, taskId: TaskId, requests: number): readonly DrainEffect[] {
     const draining = this.#tasks.get(taskId);
     if (draining?.links.has(link) !== true) return [];
-    draining.links.set(link, requests > 0);
+    draining.links.set(link, requests > 0 ? "busy" : "idle");
     return this.#report(draining);
   }
 
@@ -76,12 +82,14 @@ export class DrainMonitor {
   wake(now: Instant): readonly DrainEffect[] {
     if (this.#pollAt === undefined || now < this.#pollAt) return [];
     this.#pollAt = later(now, DRAIN_POLL_MS);
-    const found = new Map<TaskId, Map<number, boolean>>();
+    const found = new Map<TaskId, Map<number, LinkState>>();
     for (const { link, taskId } of this.#deps.streams()) {
-      const known = this.#tasks.get(taskId)?.links;
-      if (known === undefined) continue;
-      const links = found.get(taskId) ?? new Map<number, boolean>();
-      found.set(taskId, links.set(link, known.get(link) ?? false)); // N1
+      const draining = this.#tasks.get(taskId);
+      if (draining === undefined) continue;
+      const known = draining.links.get(link) ?? "unanswered";
+      const isOverdue = known === "unanswered" && now >= draining.answersUntil; // N1
+      const links = found.get(taskId) ?? new Map<number, LinkState>();
+      found.set(taskId, links.set(link, isOverdue ? "idle" : known));
     }
     const effects: DrainEffect[] = [];
     for (const [taskId, draining] of this.#tasks) {
@@ -96,7 +104,8 @@ export class DrainMonitor {
   #report(draining: DrainingTask): readonly DrainEffect[] {
     const { task, links } = draining;
     const { taskId } = task;
-    const isOpen = this.#deps.localRequests(taskId) > 0 || [...links.values()].includes(true);
+    const isOpenElsewhere = [...links.values()].some((state) => state !== "idle");
+    const isOpen = isOpenElsewhere || this.#deps.localRequests(taskId) > 0;
     const awaitsRequests = isOpen && this.#deps.isServedElsewhere(task); // N3
     if (awaitsRequests === draining.reported) return [];
     draining.reported = awaitsRequests;
