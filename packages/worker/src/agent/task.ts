@@ -28,7 +28,6 @@ import { DESIRED_STATES, isTerminal, transitionOwner } from "@skein/common/model
 import type { ValueRecorder } from "@skein/common/recording/draws";
 import { earliest, type Instant, later, type WallTime } from "@skein/common/time";
 import type { Assignment } from "@skein/common/wire/dispatch-messages";
-import { DRAIN_ANSWER_MS, DRAIN_POLL_MS } from "../dataplane/drain-monitor.ts";
 import type { AdoptedTask, EngineEvent } from "../engine/engine.ts";
 import { buildHealthCheckSpec } from "./check-spec.ts";
 import type { TaskFileValue } from "./file-values.ts";
@@ -45,6 +44,7 @@ import type { AgentContext } from "./protocol.ts";
 import { buildRunSpec, listTargetPorts } from "./run-spec.ts";
 import type { TaskStartLimiter } from "./start-limiter.ts";
 import type { TaskDefaults } from "./task-defaults.ts";
+import { findReportPollTime, planDrain } from "./task-drain.ts";
 import {
   buildFinalStatus,
   type Details,
@@ -54,9 +54,6 @@ import {
   withHealth,
 } from "./task-status.ts";
 import { pickWarning, type TaskWarning, toWarning, withoutWarning } from "./task-warning.ts";
-
-/** From "draining" to the stop signal: nodes have taken the task out of rotation by then. */
-const DRAIN_DELAY_MS = 500;
 
 /** A starting task reports its check's output after this long: most pass before that. */
 const HEALTH_OUTPUT_DELAY_MS = 1000;
@@ -468,12 +465,11 @@ export class AgentTask {
     this.health?.stop();
     if (this.drainUntil === undefined && this.serves()) {
       // T4: leave the rotation first. The stop signal follows after the drain delay.
-      this.drainUntil = later(ctx.now, DRAIN_DELAY_MS);
       if (this.machineStops) this.drainTimeoutMs = getShutdownDrainMs(this.assigned);
-      this.requestsUntil = later(ctx.now, this.drainTimeoutMs ?? 0);
-      if (this.assigned !== undefined && listTargetPorts(this.assigned).length > 0) {
-        this.reportUntil = earliest(this.requestsUntil, later(ctx.now, DRAIN_ANSWER_MS));
-      }
+      const plan = planDrain(ctx.now, this.assigned, this.drainTimeoutMs);
+      this.drainUntil = plan.drainUntil;
+      this.requestsUntil = plan.requestsUntil;
+      this.reportUntil = plan.reportUntil;
       this.amend({ inRotation: false, message: "draining" });
       this.announce(ctx);
     }
@@ -507,10 +503,9 @@ export class AgentTask {
     // Whoever stops only the worker has its own deadlines. A task that hangs finishes no request.
     const isStuck = this.health?.state === "unhealthy" || this.latest.paused === true;
     if ((this.leaving && !this.machineStops) || isStuck) return false;
-    if (this.reportUntil !== undefined && ctx.now < this.reportUntil) {
-      this.drainUntil = earliest(this.reportUntil, later(ctx.now, DRAIN_POLL_MS));
-      return true;
-    }
+    const pollAt = findReportPollTime(ctx.now, this.reportUntil);
+    this.drainUntil = pollAt ?? until;
+    if (pollAt !== undefined) return true;
     if (!this.awaitsRequests) return false;
     if (ctx.now >= requestsUntil) {
       if (isWaiting) this.note(ctx, "warn", "stopping a task that still has open requests");
