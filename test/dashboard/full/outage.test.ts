@@ -90,12 +90,13 @@ describe("dashboard: figures during an outage", function () {
     await see(".load", /^Stopped.* \d+ failed\. /);
     const totals = await page.locator(".load").innerText();
     const failed = Number(/(\d+) failed/.exec(totals)?.[1]);
-    // A request without any response has no 5xx line. The sender has retried each of those.
+    // A retried request has no 5xx line if neither attempt got a response. It has two if the
+    // first response was written just as the sender gave up.
     const retried = Number(/(\d+) retried/.exec(totals)?.[1] ?? 0);
     await skein("heal");
     await eventually(CHANGE_MS, "a line for each failed request", async () => {
       const lines = (await shell.skein(["--state-dir", stateDir, "logs", "--access", "solo"])).out;
-      expect(lines.match(/" 50[23] /g)?.length).to.be.within(failed - retried, failed);
+      expect(lines.match(/" 50[23] /g)?.length).to.be.closeTo(failed, retried);
     });
     await page.locator(".notice").waitFor({ state: "detached" });
     expect(await page.locator(".load").innerText()).to.equal(totals);
