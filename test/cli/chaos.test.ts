@@ -31,11 +31,16 @@ if (fs.statSync(process.argv[1]).size === 2) setTimeout(() => { throw new Error(
 
 describe("skein chaos", () => {
   let cluster: TestCluster;
+  let evidenceDir: string;
   before(async () => {
-    cluster = await startCluster({ workers: 1 });
+    evidenceDir = mkdtempSync(join(tmpdir(), "skein-chaos-"));
+    cluster = await startCluster({ workers: 1, evidenceDir });
     await cluster.run({ name: "web", command: ["node", "-e", SLOW_STARTER], port: 3000 });
   });
-  after(() => cluster?.stop());
+  after(async () => {
+    await cluster?.stop();
+    rmSync(evidenceDir, { recursive: true });
+  });
 
   it("reports an outage with its cause", async () => {
     const { passed, faults } = await cluster.chaos("web", { only: "kill-task", maxOutageMs: 500 });

@@ -11,10 +11,12 @@
  * the experiments that act on the leader must refuse. They run once this machine follows, or has
  * been demoted as advised.
  */
+
 import { execFileSync } from "node:child_process";
 import { numberAt, textAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { type EmulatedHost, HOST_CHECKOUT } from "../support/hosts.ts";
+import { findJoinLine } from "../support/join-line.ts";
 import { until } from "../support/wait.ts";
 import { connectHosts, FIRST_ADDRESS, Reader, SECOND_ADDRESS } from "./reader.ts";
 
@@ -69,8 +71,7 @@ export class Pi {
 
   /** Runs the line of this message that downloads Skein and joins. */
   async paste(message: string, role = "worker"): Promise<void> {
-    const line = /\(cd .*\)/.exec(message)?.[0] ?? "false";
-    expect(await this.reader.type(`${line} 2>&1`))
+    expect(await this.reader.type(`${findJoinLine(message)} 2>&1`))
       .to.include(`as a ${role}`)
       .and.include(`Published ports are open to the network at ${SECOND_ADDRESS}`);
   }

@@ -1,8 +1,10 @@
 /** `skein up` and `skein join` off the documented path. Each test runs the advice that it gets. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "chai";
 import { HOST_CHECKOUT } from "../support/hosts.ts";
+import { findJoinLine } from "../support/join-line.ts";
 import { until } from "../support/wait.ts";
 import { connectHosts, FIRST_ADDRESS, findAdvice, Reader, SECOND_ADDRESS } from "./reader.ts";
 
@@ -237,7 +239,6 @@ describe("skein up and skein join", function () {
     await first.type(select);
     const created = await until(WAIT_MS, "the node serves", () => first.type(`${init} 2>&1`));
     // Without systemd, the line for servers starts the node too.
-    const line = /\(cd .*\)/.exec(created)?.[0] ?? "false";
-    expect(await second.type(line)).to.include("joined as a worker");
+    expect(await second.type(findJoinLine(created))).to.include("joined as a worker");
   });
 });

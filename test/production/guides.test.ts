@@ -3,10 +3,12 @@
  * to the Compose file, runs each `console` block, and compares the output with the page's.
  * `SKEIN_TEST_VERBOSE=1` prints the output. A `--grep` for some pages must also match the first.
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
+import { findJoinLine } from "../support/join-line.ts";
 import { pause } from "../support/wait.ts";
 import { importImages } from "./guides/images.ts";
 import { Laptop } from "./guides/laptop.ts";
@@ -64,7 +66,7 @@ describe("the guides, with the shop on one server", function () {
 
   it(STANDBY_PAGE, async () => {
     await startAgain();
-    const [line = ""] = /\(cd .*\)/.exec(await site.laptop("skein swarm join-token worker")) ?? [];
+    const line = findJoinLine(await site.laptop("skein swarm join-token worker"));
     await site.server(2).sh(line);
 
     const [before = "", after = ""] = read(STANDBY_PAGE).split("## Promote the standby");

@@ -6,10 +6,12 @@
  * gives. Its first run downloads Debian 13 and the example's packages. postgres-ha-shop.test.ts
  * moves a database in, changes the passwords and restores a backup.
  */
+
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
 import { expect } from "chai";
+import { findJoinLine } from "../support/join-line.ts";
 import type { Server } from "../support/server.ts";
 import { pause } from "../support/wait.ts";
 import { writeFiles } from "./materials.ts";
@@ -285,7 +287,7 @@ describe("examples/postgres-ha", function () {
     const removedMs = performance.now();
     const [replace = ""] = readGuide("Replace a server");
     const output = await laptop(replace.replaceAll("server-3", lost.name));
-    await successor.sh(must(/\(cd .*\)/.exec(output)?.[0], output));
+    await successor.sh(findJoinLine(output));
     await members.waitForAll();
     await expectFailover("replacement", removedMs, lost);
 

@@ -18,6 +18,7 @@ import { skip } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
+import { findJoinLine } from "../support/join-line.ts";
 import { addKeys, listBlocks } from "../support/manual-blocks.ts";
 import { HAS_PEBBLE, Pebble } from "../support/pebble.ts";
 import { hasRestic, hasS3Server, type S3Server, startS3Server } from "../support/s3-server.ts";
@@ -245,7 +246,7 @@ export class Site {
     const [, install] = readBlocks("Create the cluster").join("").split("\n");
     await first.sh(`cd /run; ln -s ${checkout} package; ${install}`);
     const output = await first.sh(this.#withAddresses(commands));
-    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0] ?? "";
+    const line = findJoinLine(output);
     for (const server of others) expect(await server.sh(line)).to.include("joined as a manager");
     return output;
   }

@@ -1,8 +1,10 @@
 /** Runs docs/operations/vpn.md on two servers. A VXLAN tunnel stands in for WireGuard. */
+
 import { findPackageRoot } from "@skein/common/system/install/program-package";
 import { expect } from "chai";
 import { BridgedHosts } from "../hosts/network.ts";
 import { needContainerNetworks } from "../images/busybox.ts";
+import { findJoinLine } from "../support/join-line.ts";
 import { Server } from "../support/server.ts";
 import { IMPORT_BOX } from "./boot/late-server.ts";
 import { openPage } from "./pages.ts";
@@ -43,8 +45,7 @@ describe("servers on a VPN", function () {
   it("creates a cluster that listens only inside the VPN", async () => {
     await first.sh(`${findPackageRoot()}/packages/cli/bin/skein install`);
     const output = await first.sh(page("Create the cluster").join(""));
-    const line = [...output.matchAll(/\(cd .*\)/g)].at(-1)?.[0] ?? "";
-    expect(await second.sh(line)).to.include("joined as a manager");
+    expect(await second.sh(findJoinLine(output))).to.include("joined as a manager");
     expect(await first.get("/swarm")).to.deep.include({ DefaultAddrPool: ["10.80.0.0/16"] });
     for (const server of [first, second]) {
       const list = "ss -Hlntu | awk '{ print $5 }' | grep -vE '^127[.]|:51820$'";
