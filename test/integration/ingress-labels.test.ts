@@ -647,11 +647,9 @@ describe("ingress with labels for authentication, a prefix and response headers"
         const noise = randomBytes(12 << 20);
         const { response, body } = await hold(download, "!");
         response.end(noise);
-        await until(
-          20_000,
-          "a full client",
-          () => body.readableLength >= body.readableHighWaterMark,
-        );
+        // From Node.js 22 on, a stream's buffer is one byte larger than HTTP/2's first window.
+        const capacity = Math.min(body.readableHighWaterMark, 65_535);
+        await until(20_000, "a full client", () => body.readableLength >= capacity);
         const content = gunzipSync(await buffer(body));
         expect(content.subarray(1).equals(noise)).to.equal(true);
       });
