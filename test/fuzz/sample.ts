@@ -1,5 +1,5 @@
 /** Generates random values for a valibot schema. They become the fuzzer's valid frames. */
-import type * as v from "valibot";
+import * as v from "valibot";
 import type { Rng } from "./fuzzer.ts";
 
 /** The schema fields that this file reads. Each schema type has only some of them. */
@@ -17,6 +17,16 @@ interface Shape {
 
 const TEXTS = ["", "a", "10.0.0.1:2377", "web", "__proto__", "ünï", "aGVsbG8="];
 const NAME = "n1";
+const DRAWS_MAX = 1000;
+
+/** `sample` follows a schema's shape, but not all of its checks. */
+export function sampleValid(schema: v.GenericSchema, random: Rng): unknown {
+  for (let count = 0; count < DRAWS_MAX; count += 1) {
+    const value = sample(schema, random);
+    if (v.is(schema, value)) return value;
+  }
+  throw new Error(`none of ${DRAWS_MAX} samples is valid`);
+}
 
 export function sample(schema: v.GenericSchema, random: Rng): unknown {
   // The schemas' own fields are not part of valibot's generic type.

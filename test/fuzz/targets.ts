@@ -62,7 +62,7 @@ import { encodeStreamFrame } from "@skein/worker/dataplane/stream-frame";
 import { decodeDnsQuery } from "@skein/worker/dns/message";
 import type * as v from "valibot";
 import type { Rng } from "./fuzzer.ts";
-import { sample } from "./sample.ts";
+import { sample, sampleValid } from "./sample.ts";
 
 export interface Target {
   readonly name: string;
@@ -94,8 +94,11 @@ function json(name: string, schema: v.GenericSchema): Target {
   return { name, read, seeds: (random) => samples(random, schema, jsonBytes) };
 }
 
+/** The second kind has the right shape, and may fail a check such as that of an address. */
 function samples(random: Rng, schema: v.GenericSchema, write: (value: unknown) => Uint8Array) {
-  return Array.from({ length: SAMPLES }, () => write(sample(schema, random)));
+  const valid = Array.from({ length: SAMPLES }, () => sampleValid(schema, random));
+  const plausible = Array.from({ length: SAMPLES / 2 }, () => sample(schema, random));
+  return [...valid, ...plausible].map((value) => write(value));
 }
 
 function text(name: string, lines: readonly string[], read: (bytes: Buffer) => boolean): Target {
