@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
+import { must } from "@skein/common/assert";
 import { logIndex, term } from "@skein/common/ids";
+import type { Service } from "@skein/common/model/service";
 import {
   REDACTED_MAP_FIELDS,
   REDACTED_TEXT_FIELDS,
@@ -13,12 +15,19 @@ import {
   type CommandEnvelope,
   commandEnvelopeSchema,
 } from "@skein/manager/store/command";
+import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { encodeEnvelope } from "@skein/manager/store/envelope";
 import { toEnvelope } from "@skein/manager/store/random-commands.testing";
 import { drawArbitrary } from "@skein/manager/store/random-draw.testing";
 import { runWorkToCompletion } from "@skein/manager/store/sort-in-steps";
 import { createStore } from "@skein/manager/store/store";
-import { createConfig, createService, initCluster } from "@skein/manager/store/testing";
+import {
+  createConfig,
+  createService,
+  initCluster,
+  port,
+  serviceSpec,
+} from "@skein/manager/store/testing";
 import { expect } from "chai";
 import fc from "fast-check";
 import { replayStoreHistory, StoreHistoryCursor } from "./store-replayer.ts";
@@ -57,6 +66,50 @@ describe("the store's history, redacted and replayed", () => {
       }),
       { endOnFailure: true, numRuns: Number(process.env["SKEIN_REPLAY_SEEDS"] ?? 40) },
     );
+  });
+
+  /** Deploys a good revision and a bad one, whose failure has these fields and steps. */
+  function replayRollback(fields: object, steps: (web: Service) => readonly Command[] = () => []) {
+    const { store, tape: recorder, apply, save } = recordStore();
+    const run = (command: Command) =>
+      apply({ version: COMMAND_VERSION, time: 0, wall: 0, command });
+    recorder.restart(store);
+    run(initCluster());
+    run(createService("web"));
+    run(createService("other", serviceSpec("other", { ports: [port(80)] })));
+    const stack = () => store.view.stacks.list()[0];
+    const change = (command: object) =>
+      run({ stackId: "k1", version: stack()?.version ?? 0, steps: [], ...command } as never);
+    const revision = { note: "a user's note", compose: "{}", files: [] };
+    const changes = [{ name: "web", returns: true }];
+    const deploy = { kind: "write-stack", name: "shop", revision, changes };
+    for (const command of [deploy, { kind: "end-release" }, deploy]) change(command);
+    const undo = [{ service: "web", action: "returned" }];
+    const failure = { service: "web", reason: "a program's output", undo, ...fields };
+    const web = must(store.view.serviceByName("web"), "web");
+    change({ kind: "end-release", failure, steps: steps(web) });
+
+    const history = save();
+    expect(replayStoreHistory(history).difference).to.equal(undefined);
+    const [replayed] = new StoreHistoryCursor(history).at(store.view.index).view.stacks.list();
+    expect(JSON.stringify(replayed)).to.not.match(/a user's note|a program's output/);
+    return replayed?.revisions.at(-1);
+  }
+
+  it("continues after an automatic rollback, and after its reversal", () => {
+    expect(replayRollback({})?.note).to.equal("returned to 1");
+    expect(replayRollback({ wentForward: true })?.note).to.equal("went forward to 2");
+    const kept = { service: "db", action: "stayed", reason: "it works" };
+    const undo = [{ service: "web", action: "returned" }, kept];
+    expect(replayRollback({ undo })?.note).to.equal("returned to 1, except db");
+  });
+
+  it("continues after a rollback whose step the store has rejected", () => {
+    const spec = serviceSpec("web", { ports: [port(80)] });
+    const failed = replayRollback({}, ({ id, version }) => [
+      { kind: "update-service", serviceId: id, version, spec, rollback: false, undoes: {} },
+    ]);
+    expect(failed?.failure?.undo?.[0]?.reason).to.include("port '80' is already in use");
   });
 
   it("drops the distant past of a log that a restart applies at once", () => {

@@ -3,7 +3,8 @@
  * values get equal digests, and the machines decide as they did with the real values.
  *
  * Names, ids, addresses, paths and states stay readable. A test walks the schemas, and fails for a
- * field of free text that is neither hidden here nor known to be harmless.
+ * field of free text that is neither hidden here nor known to be harmless. A text that the store
+ * itself writes must stay readable, because a replay writes it again without the key.
  */
 
 /** A keyed hash in hexadecimal digits. The key is never saved, so no password can be guessed. */
@@ -39,6 +40,8 @@ export const REDACTED_MAP_FIELDS: ReadonlySet<string> = new Set([
 ]);
 /** These labels are settings that the machines read. */
 const SETTING = /^(skein|com\.docker\.stack)\./;
+/** The store's notes on a stack's revisions. Any other note may be a user's. */
+const ROLLBACK_NOTE = /^(returned|went forward) to \d+($|, except )/;
 
 export class Redactor {
   readonly #digest: KeyedDigest;
@@ -58,7 +61,7 @@ export class Redactor {
   /** Returns what stands for a field's value. That is the value itself if nothing is hidden. */
   field(key: string, value: unknown): unknown {
     if (value instanceof Uint8Array) return this.#cached(value, () => this.#bytes(value));
-    if (typeof value === "string") return REDACTED_TEXT_FIELDS.has(key) ? this.#text(value) : value;
+    if (typeof value === "string") return isHiddenText(key, value) ? this.#text(value) : value;
     if (typeof value !== "object" || value === null) return value;
     if (REDACTED_MAP_FIELDS.has(key)) return this.#cached(value, () => this.#values(value));
     if (!REDACTED_TEXT_FIELDS.has(key) || !isTexts(value)) return value;
@@ -69,7 +72,7 @@ export class Redactor {
     if (typeof value !== "object" || value === null) return value;
     if (value instanceof Uint8Array) return this.field("", value);
     if (Array.isArray(value)) return value.map((item) => this.#copy(item));
-    if (isSchedulerText(value)) return value;
+    if (isSchedulerText(value) || isStayedService(value)) return value;
     // The message of a warning becomes a task's `warning`, and must get the same digest.
     const isWarning = "kind" in value && value.kind === "warning";
     const fields = Object.entries(value).map(([key, item]) => {
@@ -109,6 +112,16 @@ export class Redactor {
     this.#cache.set(value, hidden);
     return hidden;
   }
+}
+
+function isHiddenText(key: string, text: string): boolean {
+  if (key === "note") return !ROLLBACK_NOTE.test(text);
+  return REDACTED_TEXT_FIELDS.has(key);
+}
+
+/** The reason why a service was not rolled back comes from the leader or the store. */
+function isStayedService(value: object): boolean {
+  return "action" in value && value.action === "stayed";
 }
 
 /** The reason why a task waits comes from the scheduler or the store, and quotes no program. */
