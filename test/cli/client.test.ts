@@ -68,6 +68,19 @@ describe("the API client", () => {
     expect(await from([cut, also])).to.match(/does not have a leader/);
   });
 
+  it("prints no warning of Node.js when many requests share a signal", async () => {
+    const api = new ApiClient([await manager("shared", "answers")]);
+    const { signal } = new AbortController();
+    const warnings: string[] = [];
+    const note = ({ name }: Error) => warnings.push(name);
+    process.on("warning", note);
+    const call = () => api.call({ method: "GET", path: "/", signal });
+    const responses = await Promise.all(Array.from({ length: 30 }, call));
+    process.off("warning", note);
+    expect(responses.filter(({ ok }) => ok)).to.have.length(30);
+    expect(warnings).to.deep.equal([]);
+  });
+
   it("contacts only the first if it responds", async () => {
     const a = await manager("a", "answers");
     const b = await manager("b", "answers");

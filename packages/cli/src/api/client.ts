@@ -1,6 +1,7 @@
 /** The HTTP client of all commands. It uses the API's unix socket, or TLS with a certificate. */
 
 import { randomUUID } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -118,6 +119,8 @@ export class ApiClient {
     key: string = createIdempotencyKey(request),
   ): Promise<Result<IncomingMessage, ApiCallError>> {
     const { once, timeoutMs, signal } = request;
+    // Many requests may share a signal, and Node.js would warn the user of a leak.
+    if (signal !== undefined) setMaxListeners(0, signal);
     const withinMs =
       once === true ? 0 : Math.min(timeoutMs || REQUEST_TIMEOUT_MS, OVERLOAD_RETRY_MS);
     return retryWhileOverloaded(() => this.#sendWithRetry(request, key), { withinMs, signal });

@@ -6,7 +6,7 @@
  *   E2. Every text is masked with the values of all tasks. An incident has only digests of them.
  *   E3. The directory's name keeps it out of bundles, and its `.gitignore` out of commits.
  */
-import { once, setMaxListeners } from "node:events";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -85,7 +85,6 @@ export function describeEvidence(saved: Result<string, string>): string {
 async function fillDirectory(path: string, request: EvidenceRequest, file: ClusterFile) {
   const { stateDir, reason, faults } = request;
   const signal = AbortSignal.timeout(EVIDENCE_TIMEOUT_MS);
-  setMaxListeners(0, signal);
   const stored = await Promise.all(file.nodes.map((node) => readStoredTasks(stateDir, node)));
   const tasks = stored.flat();
   const { texts, unmaskable } = await readConfidentialTexts(tasks);
