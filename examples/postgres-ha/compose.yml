@@ -44,6 +44,11 @@ services:
     networks: [patroni, etcd]
     volumes: ["pg:/data"]
     shm_size: 256m
+    # pg_rewind has no timeout. With these, it notices a lost primary in 30 s, instead of two hours.
+    sysctls:
+      net.ipv4.tcp_keepalive_time: 10
+      net.ipv4.tcp_keepalive_intvl: 5
+      net.ipv4.tcp_keepalive_probes: 4
     stop_grace_period: 1m
     healthcheck: { <<: *patience, test: check-member }
     deploy: *members

@@ -33,6 +33,8 @@ postgresql:
   # Patroni needs no password there, so it can manage a member that has missed a new one.
   use_unix_socket: true
   use_unix_socket_repl: true
+  # An interrupted pg_rewind leaves files that cannot start. The member then copies the primary.
+  remove_data_directory_on_rewind_failure: true
   # A new standby does not wait minutes for the primary's next checkpoint.
   basebackup: { checkpoint: fast }
   authentication:

@@ -174,6 +174,21 @@ describe("examples/postgres-ha", function () {
     await clients.waitForWrites();
   });
 
+  it("copies the primary to a member whose rewind is interrupted", async () => {
+    const primary = await members.waitForAll();
+    const sinceMs = performance.now();
+    await site.hosts.partition([primary.at], listOthers(primary));
+    await expectFailover("second partition", sinceMs, primary);
+
+    const healedMs = performance.now();
+    await site.hosts.heal();
+    const interrupt = `until pkill -KILL -f "[p]g_rewind -D"; do sleep 0.05; done`;
+    await primary.sh(`timeout ${DEADLINE_MS / 1000} sh -c '${interrupt}'`);
+    await members.waitForAll();
+    await expectFailover("interrupted rewind", healedMs, primary);
+    await clients.waitForWrites();
+  });
+
   it("fails over from a primary that loses its power and its unsynced writes", async () => {
     const primary = await members.waitForAll();
     await primary.sh("echo unsynced >/var/lib/note");
