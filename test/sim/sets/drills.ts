@@ -2,6 +2,7 @@
 import { assert, must } from "@skein/common/assert";
 import { stackId } from "@skein/common/ids";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
+import { isAhead } from "@skein/common/time";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
 import { isSetLabeled } from "@skein/manager/leader/volumes/sets/coverage";
 import { planPromote } from "@skein/manager/leader/volumes/sets/requests";
@@ -202,6 +203,13 @@ function planReturn(sim: SetWorld, { volumes, owner }: VolumeSet, copy: RetiredC
   return undefined;
 }
 
+/** A backup that is dated in the future does not prove that it is newer than a retired standby. */
+function isOlderStandbyInDoubt({ offsite, updatedAt, retired, directories }: VolumeSet): boolean {
+  const held = retired.flatMap(({ standby }) => Object.keys(standby?.snapshot?.sequences ?? {}));
+  const isHeld = directories.some(({ identity }) => held.includes(identity));
+  return isHeld && isAhead(offsite?.takenAt ?? 0, updatedAt);
+}
+
 /** The last drill. All services go, and then each volume is removed, or vanishes. */
 export function removeVolumes(sim: SetWorld): void {
   const { world, history, ledger, random } = sim;
@@ -222,7 +230,7 @@ export function removeVolumes(sim: SetWorld): void {
     if (!owner || !standby?.snapshot) continue;
     const disk = sim.disk(owner.nodeName);
     const vanished = volumes.filter(() => random.once(4));
-    let isSaved = true;
+    let isSaved = !isOlderStandbyInDoubt(reread(sim, set));
     for (const name of volumes) {
       // If a container writes to the remaining volumes, they get a new snapshot in between.
       const { standby: current, offsite } = reread(sim, set);

@@ -13,7 +13,7 @@ import type { Upload } from "./destination.ts";
 import { waitFor } from "./drills.ts";
 import { isPerNode } from "./set-disk.ts";
 import { describeSet, HOUR_MS, SetWorld } from "./set-world.ts";
-import { backUpShop, countRuns, findIdleTask, putService } from "./shop.ts";
+import { backUpShop, countRuns, findIdleTask, findOpenRun, putService } from "./shop.ts";
 
 /** The newest snapshot of the set. */
 export function findNewestUpload({ destination }: SetWorld, setId: string): Upload {
@@ -117,6 +117,8 @@ export function runRebuild(sim: SetWorld): void {
     return findUnrestored(sim) ?? findIdleTask(sim);
   });
   dropConstraints(sim);
+  // A run that has waited for the restore would make the schedule skip the next one.
+  waitFor(sim, "the late run ends", () => findOpenRun(sim));
   const runs = countRuns(sim);
   passTime(sim, 60_000);
   waitFor(sim, "the schedule resumes", () => (countRuns(sim) > runs ? undefined : "no run starts"));

@@ -4,6 +4,7 @@ import { serviceId } from "@skein/common/ids";
 import type { Node } from "@skein/common/model/node";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { STACK_LABEL } from "@skein/common/model/stack";
+import { isTerminal } from "@skein/common/model/task-state";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
 import { withVolumePolicy } from "@skein/manager/store/volumes/policy";
@@ -59,6 +60,12 @@ export function createJob({ world, random }: SetWorld): void {
 /** How many runs of the job have got a node. */
 export function countRuns({ history }: SetWorld): number {
   return [...history.placements.values()].filter(({ task }) => task.serviceName === JOB).length;
+}
+
+export function findOpenRun({ history }: SetWorld): string | undefined {
+  const tasks = history.view.tasks.list();
+  const open = tasks.find((task) => task.serviceName === JOB && !isTerminal(task.status.state));
+  return open && `a run is ${open.status.state}`;
 }
 
 export function findSet({ sets }: SetWorld, name: string): VolumeSet {

@@ -42,7 +42,12 @@ export class StandbyChecks {
   firstFilesArrived(id: string): void {
     for (const set of this.#sim.sets) {
       const standby = [set.standby, set.nextStandby].find((one) => one?.id === id);
-      if (standby && !standby.snapshot) this.#checkPlace(set, standby, "gets files");
+      if (standby === undefined || standby.snapshot) continue;
+      // While the owner is down, the leader withdraws no standby (S5), so a copy may still end.
+      const isOwnerUp = this.#sim.recent.findThroughout(({ nodes }) =>
+        nodes.find(({ id, status }) => id === set.owner?.nodeId && status.state !== "down"),
+      );
+      if (isOwnerUp) this.#checkPlace(set, standby, "gets files");
     }
   }
 
