@@ -14,6 +14,12 @@ RUN apt-get update \
  && localedef -i en_US -f UTF-8 en_US.UTF-8 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb /etc/ssl/private/*
 
+# Patroni also reads from an etcd member that is behind. An old primary can then take itself for the
+# leader again, and undo acknowledged commits. With this change, every read needs etcd's quorum.
+ARG CLIENT=/usr/lib/python3/dist-packages/patroni/dcs/etcd3.py
+RUN sed -i "s/\(params\['serializable'\] =\).*/\1 False/" $CLIENT \
+ && grep -qF "params['serializable'] = False" $CLIENT
+
 COPY --chmod=755 bin/ /usr/local/bin/
 ENV PATH=/usr/lib/postgresql/17/bin:$PATH LANG=en_US.UTF-8
 USER postgres

@@ -136,6 +136,15 @@ describe("examples/postgres-ha", function () {
     ]);
   });
 
+  it("lets Patroni read nothing from an etcd member that may be behind", async () => {
+    const script = `from patroni.dcs.etcd3 import Etcd3Client
+client = Etcd3Client.__new__(Etcd3Client)
+client._reauthenticate = False
+client.call_rpc = lambda method, fields, retry: print(method, fields["serializable"])
+client.prefix("/service/db/")`;
+    expect(await laptop(`skein exec shop_pg python3 -c '${script}'`)).to.equal("/kv/range False\n");
+  });
+
   it("restores a dump with extensions", async () => {
     await query("CREATE DATABASE shop");
     await query(SHOP, "shop");
