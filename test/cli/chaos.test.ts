@@ -1,7 +1,7 @@
 /** `skein chaos` on the smallest cluster. full/chaos-apps.test.ts has the complete runs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { startCluster } from "@skein/cli/library";
@@ -75,6 +75,32 @@ describe("skein chaos", () => {
     expect(faults[0]).to.include({ result: "recovered", passed: false, crashes: 1 });
     expect(faults[0]?.cause).to.match(/^api crashed .*Error: late/);
     expect(untested.map(({ port }) => port)).to.eql([tcp, http]);
+  });
+
+  it("waits for a health check that has retries left, and fails one that stays bad", async () => {
+    const state = mkdtempSync(join(tmpdir(), "skein-chaos-"));
+    chmodSync(state, 0o777);
+    const [starts, repaired] = [join(state, "starts"), join(state, "repaired")];
+    // Each task passes its first check. A replacement then fails until the test repairs it.
+    const check = `echo >>${state}/$(wc -l <${starts}); test $(wc -l <${starts}) = 1 ||
+      test $(wc -l <${state}/$(wc -l <${starts})) = 1 || test -e ${repaired} || ! echo no primary`;
+    const health = [`--health-cmd=${check}`, "--health-interval=200ms", "--health-retries=9999"];
+    const command = ["sh", "-c", `echo >>${starts}; exec sleep 999`];
+    await cluster.skein("service", "create", "--name=db", ...health, "host", ...command);
+    const run = (timeoutMs: number) =>
+      cluster.chaos("db", { only: "kill-task", check: "true", timeoutMs });
+
+    const [broken] = (await run(5000)).faults;
+    const refusal = await run(1000).catch(String);
+    writeFileSync(repaired, "");
+    const { passed } = await run(60_000);
+    await cluster.skein("service", "rm", "db");
+    rmSync(state, { recursive: true });
+
+    const cause = "db.1 fails its health check: no primary";
+    expect(broken).to.include({ result: "not-recovered", cause });
+    expect(refusal).to.include(`fails without a fault (${cause})`);
+    expect(passed).to.equal(true);
   });
 
   it("rejects an app that fails without a fault", async () => {

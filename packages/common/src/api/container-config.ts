@@ -9,9 +9,8 @@ import type { ProcessSpec, TaskSpec } from "../model/service.ts";
 import { ULIMIT_UNLIMITED } from "../model/ulimit.ts";
 import { SKEIN_VERSION } from "./api-version.ts";
 import { buildContainerLabels, type ContainerInfo, containerId } from "./container.ts";
+import { NANOSECONDS_PER_MS } from "./container-health.ts";
 import { formatTmpfsSettings } from "./mount-options.ts";
-
-const NANOSECONDS_PER_MS = 1_000_000;
 
 export function buildContainerConfig(container: ContainerInfo): object {
   const { spec, taskId } = container;

@@ -16,10 +16,10 @@ export const healthcheckShape = goStruct("HealthConfig", {
 export type EngineHealthcheck = GoValue<typeof healthcheckShape>;
 
 /** Docker's defaults. */
-const INTERVAL_MS = 30_000;
+export const DEFAULT_HEALTH_INTERVAL_MS = 30_000;
 const TIMEOUT_MS = 30_000;
 const RETRIES = 3;
-const NANOSECONDS_PER_MS = 1_000_000;
+export const NANOSECONDS_PER_MS = 1_000_000;
 
 /** Returns undefined if there is no check (`--no-healthcheck`, or an empty test). */
 export function readHealthcheck(check: EngineHealthcheck | undefined): HealthCheck | undefined {
@@ -31,7 +31,7 @@ export function readHealthcheck(check: EngineHealthcheck | undefined): HealthChe
     // If the first word is neither CMD nor CMD-SHELL, it is taken as the command.
     test:
       kind === "CMD-SHELL" ? ["/bin/sh", "-c", ...args] : kind === "CMD" ? args : [kind, ...args],
-    intervalMs: ms(check.Interval, INTERVAL_MS),
+    intervalMs: ms(check.Interval, DEFAULT_HEALTH_INTERVAL_MS),
     timeoutMs: ms(check.Timeout, TIMEOUT_MS),
     startPeriodMs: ms(check.StartPeriod, 0),
     retries: check.Retries === undefined || check.Retries === 0 ? RETRIES : check.Retries,

@@ -3,6 +3,7 @@ import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { fetchLocalStatus } from "../local/joined-nodes.ts";
 import { loadCluster } from "../local/target-cluster.ts";
 import { createBaselineError } from "./find-pages.ts";
+import { type ChaosServices, findFailingCheck } from "./health-checks.ts";
 import { pollCluster } from "./inject.ts";
 import {
   isTrafficSteady,
@@ -15,24 +16,20 @@ import {
 } from "./outcome.ts";
 import type { PlannedRound } from "./overlap.ts";
 import { type ChaosTask, getHitNode, isMember, type PlannedFault } from "./plan.ts";
-import type { ChaosCluster } from "./view.ts";
 
 /** How long a fault lasts if the app does not get over it. Three times a silent node's timeout. */
 const FAULT_MS = 10_000;
 /** A request is slow if it takes this much longer than twice the median without a fault. */
 export const SLOW_MARGIN_MS = 1000;
 
-interface ChaosServices extends ChaosCluster {
-  readonly services: readonly string[];
-  readonly timeoutMs: number;
-}
-
 export interface WatchedApp extends ChaosServices {
   readonly tolerance: Tolerance;
 }
 
 /** Says what the cluster has yet to do, if anything. */
-type FindPending = (status: ManagerStatusResponse) => string | undefined;
+type FindPending = (
+  status: ManagerStatusResponse,
+) => string | undefined | Promise<string | undefined>;
 
 async function fetchPending(
   app: ChaosServices,
@@ -54,8 +51,12 @@ async function fetchPending(
 }
 
 export async function waitUntilReady(app: ChaosServices): Promise<void> {
-  await pollCluster(app, async () => !(await fetchPending(app)), app.timeoutMs);
-  const pending = await fetchPending(app);
+  let pending: string | undefined;
+  const isReady = async (): Promise<boolean> => {
+    pending = await fetchPending(app, () => findFailingCheck(app));
+    return pending === undefined;
+  };
+  await pollCluster(app, isReady, app.timeoutMs);
   if (pending) throw createBaselineError(app.what, pending);
 }
 
@@ -88,6 +89,12 @@ export class RecoveryWatcher {
       return isTrafficSteady(this.readTraffic(), since);
     };
     return pollCluster(this.#app, isSettled, timeoutMs + this.#proofMs);
+  }
+
+  /** An app may work while a member is still broken. The next fault would then be a second one. */
+  async passHealthChecks(): Promise<boolean> {
+    const findFailing = () => findFailingCheck(this.#app);
+    return (await findFailing()) === undefined || this.settle(this.#app.timeoutMs, findFailing);
   }
 
   /** Returns when the fault may end, and says whether the app works in spite of it. */

@@ -95,10 +95,11 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
     const hasLink = injected.some(({ kind }) => kind === "cut-link");
     const healedAt = hasLink ? performance.now() : undefined;
     const pendingInFault = watcher.pending;
-    const isRecovered =
+    const isWorking =
       endMs === undefined && endsByItself(fault)
         ? hasFailedOver
         : await watcher.settle(app.timeoutMs, expectNodes(injected, "ready"));
+    const isRecovered = isWorking && (await watcher.passHealthChecks());
     const pending = isRecovered ? pendingInFault : watcher.pending;
     const traffic = structuredClone(watcher.readTraffic());
     return { traffic, isRecovered, hasFailedOver, overlaps, healedAt, pending };
