@@ -1,25 +1,29 @@
 import { expect } from "chai";
-import { describeFailingCheck } from "./health-checks.ts";
+import { describePendingCheck } from "./health-checks.ts";
 
-describe("describeFailingCheck", () => {
+describe("describePendingCheck", () => {
+  const Start = "2027-01-01T00:00:00.000000000Z";
+  const [before, after] = [Date.parse(Start), Date.parse(Start) + 1];
   const inspect = (FailingStreak: number, Interval?: number, Output = "") => ({
     Config: { Healthcheck: { Interval } },
-    State: { Health: { FailingStreak, Log: [{ Output: "older\n" }, { Output }] } },
+    State: { Health: { FailingStreak, Log: [{ Output: "older\n" }, { Start, Output }] } },
   });
-  const failing = "db.1 fails its health check";
+  const failing = "fails its health check";
+  const stale = "has passed no health check since the fault";
 
   const cases = [
-    ["a task without a check", {}, 60_000, undefined],
-    ["a check that passes", inspect(0, 1e9), 60_000, undefined],
-    ["a silent failure", inspect(1, 1e9), 60_000, failing],
-    ["the latest output", inspect(2, 1e9, "no primary\n"), 60_000, `${failing}: no primary`],
-    ["a check that does not run again in time", inspect(1, 60e9), 60_000, undefined],
-    ["the default interval", inspect(1), 60_000, failing],
-    ["the default interval with a short timeout", inspect(1), 20_000, undefined],
+    ["a task without a check", {}, after, 60_000, undefined],
+    ["a new pass", inspect(0, 1e9), before, 60_000, undefined],
+    ["an old pass", inspect(0, 1e9), after, 60_000, stale],
+    ["a silent failure", inspect(1, 1e9), after, 60_000, failing],
+    ["the latest output", inspect(2, 1e9, "no primary\n"), 0, 60_000, `${failing}: no primary`],
+    ["a check that does not run again in time", inspect(1, 60e9), after, 60_000, undefined],
+    ["the default interval", inspect(1), 0, 60_000, failing],
+    ["the default interval with a short timeout", inspect(1), 0, 20_000, undefined],
   ] as const;
-  for (const [name, container, timeoutMs, expected] of cases) {
+  for (const [name, container, since, timeoutMs, expected] of cases) {
     it(`handles ${name}`, () => {
-      expect(describeFailingCheck("db.1", container, timeoutMs)).to.equal(expected);
+      expect(describePendingCheck(container, since, timeoutMs)).to.equal(expected);
     });
   }
 });

@@ -3,7 +3,7 @@ import type { ManagerStatusResponse } from "@skein/common/api/status-response";
 import { fetchLocalStatus } from "../local/joined-nodes.ts";
 import { loadCluster } from "../local/target-cluster.ts";
 import { createBaselineError } from "./find-pages.ts";
-import { type ChaosServices, findFailingCheck } from "./health-checks.ts";
+import { type ChaosServices, findPendingCheck } from "./health-checks.ts";
 import { pollCluster } from "./inject.ts";
 import {
   isTrafficSteady,
@@ -53,7 +53,7 @@ async function fetchPending(
 export async function waitUntilReady(app: ChaosServices): Promise<void> {
   let pending: string | undefined;
   const isReady = async (): Promise<boolean> => {
-    pending = await fetchPending(app, () => findFailingCheck(app));
+    pending = await fetchPending(app, () => findPendingCheck(app));
     return pending === undefined;
   };
   await pollCluster(app, isReady, app.timeoutMs);
@@ -92,9 +92,11 @@ export class RecoveryWatcher {
   }
 
   /** An app may work while a member is still broken. The next fault would then be a second one. */
-  async passHealthChecks(): Promise<boolean> {
-    const findFailing = () => findFailingCheck(this.#app);
-    return (await findFailing()) === undefined || this.settle(this.#app.timeoutMs, findFailing);
+  async passHealthChecks(faults: readonly PlannedFault[]): Promise<boolean> {
+    const taskIds = faults.flatMap(({ tasks }) => tasks.map(({ id }) => id));
+    const stale = { taskIds, until: Date.now() };
+    const findPending = () => findPendingCheck(this.#app, stale);
+    return (await findPending()) === undefined || this.settle(this.#app.timeoutMs, findPending);
   }
 
   /** Returns when the fault may end, and says whether the app works in spite of it. */

@@ -99,7 +99,7 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
       endMs === undefined && endsByItself(fault)
         ? hasFailedOver
         : await watcher.settle(app.timeoutMs, expectNodes(injected, "ready"));
-    const isRecovered = isWorking && (await watcher.passHealthChecks());
+    const isRecovered = isWorking && (await watcher.passHealthChecks(injected));
     const pending = isRecovered ? pendingInFault : watcher.pending;
     const traffic = structuredClone(watcher.readTraffic());
     return { traffic, isRecovered, hasFailedOver, overlaps, healedAt, pending };
