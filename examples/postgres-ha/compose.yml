@@ -20,6 +20,14 @@ x-patience: &patience
   start_period: 1h
   start_interval: 1s
 
+# etcd and pg_rewind wait as long as TCP does, which takes minutes to give up on a lost server, and
+# up to two to retry one that has returned. With these, a silent connection ends within 30 s.
+x-tcp-timeouts: &tcp-timeouts
+  net.ipv4.tcp_retries2: 5
+  net.ipv4.tcp_keepalive_time: 10
+  net.ipv4.tcp_keepalive_intvl: 5
+  net.ipv4.tcp_keepalive_probes: 4
+
 services:
   # Apps connect here. HAProxy passes them on to the primary.
   pg-primary:
@@ -44,11 +52,7 @@ services:
     networks: [patroni, etcd]
     volumes: ["pg:/data"]
     shm_size: 256m
-    # pg_rewind has no timeout. With these, it notices a lost primary in 30 s, instead of two hours.
-    sysctls:
-      net.ipv4.tcp_keepalive_time: 10
-      net.ipv4.tcp_keepalive_intvl: 5
-      net.ipv4.tcp_keepalive_probes: 4
+    sysctls: *tcp-timeouts
     stop_grace_period: 1m
     healthcheck: { <<: *patience, test: check-member }
     deploy: *members
@@ -60,6 +64,7 @@ services:
     hostname: "etcd-{{.Task.Slot}}"
     networks: [etcd]
     volumes: ["etcd:/data"]
+    sysctls: *tcp-timeouts
     healthcheck: { <<: *patience, test: etcdctl endpoint health }
     deploy: *members
 

@@ -24,6 +24,9 @@ import { ALL, DEADLINE_MS, poll } from "./site.ts";
 const OUTAGE_MS_MAX = 45_000;
 /** Patroni's lease lasts 20 s. A former primary that took it back would have done so by then. */
 const AFTER_HEALING_MS = 20_000;
+/** By default, TCP retries after about 52 s, and then not before 104 s. */
+const PARTITION_MS = 60_000;
+const REJOIN_MS_MAX = 25_000;
 /** Patroni looks for a primary every 2 s. A standby that took over would have done so by then. */
 const ELECTION_MS = 10_000;
 /** The proportional set size of the database's programs on a server, in KiB. */
@@ -174,9 +177,18 @@ client.prefix("/service/db/")`;
     const sinceMs = performance.now();
     await site.hosts.partition([primary.at], listOthers(primary));
     await expectFailover("partition", sinceMs, primary);
+    await pause(sinceMs + PARTITION_MS - performance.now());
 
     const healedMs = performance.now();
     await site.hosts.heal();
+    const health = `etcdctl --endpoints etcd-1:2379,etcd-2:2379,etcd-3:2379 endpoint health`;
+    await poll("all members of etcd answer", () =>
+      laptop(`skein exec shop_etcd ${health}`).then(Boolean, () => false),
+    );
+    const rejoinMs = performance.now() - healedMs;
+    console.log(`      etcd's member answers ${(rejoinMs / 1000).toFixed(1)} s after the healing`);
+    expect(rejoinMs).to.be.below(REJOIN_MS_MAX);
+
     await pause(AFTER_HEALING_MS);
     expect((await members.waitForAll()).name).not.to.equal(primary.name);
     await expectFailover("healing", healedMs, primary);
