@@ -98,7 +98,8 @@ describe("the shop, by the guide to PostgreSQL with automatic failover", functio
       writeFiles(site.home, { password });
       const psql = `PGPASSWORD=$(cat) psql -h pg-primary -U ${role} -Atc "SELECT user" postgres`;
       const output = await site.laptop(`skein exec -i shop_pg sh -c '${psql}' <~/password || :`);
-      if (output === `${role}\n`) accepting.push(role);
+      // The CLI first names each server that it cannot reach.
+      if (output.split("\n").at(-2) === role) accepting.push(role);
       else expect(output).to.include(`password authentication failed for user "${role}"`);
     }
     return accepting;
@@ -244,6 +245,9 @@ describe("the shop, by the guide to PostgreSQL with automatic failover", functio
     if (!(await hasDump())) await follow(`skein volume move --replace shop_dump ${lost.name}`);
     await poll("the dump is on the primary's server", hasDump);
     const primary = await members.find("Leader");
+    const lostFirst = [lost, ...site.servers.filter((server) => server !== lost)];
+    const urls = lostFirst.map(({ at }) => `ssh://root@10.0.0.${at}`);
+    await site.laptop(`skein context add shop ${urls.join(" ")} --use`);
 
     const sinceMs = performance.now();
     await lost.cutPower();
