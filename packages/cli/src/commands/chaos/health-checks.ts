@@ -2,6 +2,8 @@
 import { containerId } from "@skein/common/api/container";
 import { DEFAULT_HEALTH_INTERVAL_MS, NANOSECONDS_PER_MS } from "@skein/common/api/container-health";
 import type { TaskId } from "@skein/common/ids";
+import type { Result } from "@skein/common/result";
+import type { ApiCallError } from "../../api/client.ts";
 import { fieldAt, listAt, numberAt, textAt } from "../../api/json-path.ts";
 import { pickErrorLine } from "../service/last-output.ts";
 import { getTaskSlot, listTasks } from "../shared/requests.ts";
@@ -26,34 +28,45 @@ export async function findPendingCheck(
   const { api, what, signal, timeoutMs } = app;
   for (const service of app.services) {
     const tasks = await listTasks(api, [`service=${service}`, "desired-state=running"], what);
-    for (const task of tasks) {
-      // Only the task's node has the results. If that node is lost, the rollout shows it.
+    for (const task of tasks.filter(({ Status }) => Status.State === "running")) {
+      // Only the task's node has the results.
       const path = `/containers/${containerId(task.ID as TaskId)}/json`;
-      const container = await api.call({ method: "GET", path, signal, once: true });
-      const since = stale?.taskIds.includes(task.ID) ? stale.until : 0;
-      const pending = container.ok && describePendingCheck(container.value, since, timeoutMs);
+      const response = await api.call({ method: "GET", path, signal, once: true });
+      const since = stale?.taskIds.includes(task.ID) ? stale.until : undefined;
+      const pending = describePendingCheck(response, since, timeoutMs);
       if (pending) return `${service}.${getTaskSlot(task)} ${pending}`;
     }
   }
   return undefined;
 }
 
-/** Returns undefined if the container's latest check has passed, and began at `since` or later. */
+/** With `since`, the task must show a pass that began then or later. Without, only no failure. */
 export function describePendingCheck(
-  container: unknown,
-  since: number,
+  response: Result<unknown, ApiCallError>,
+  since: number | undefined,
   timeoutMs: number,
 ): string | undefined {
+  const needsProof = since !== undefined;
+  if (!response.ok) {
+    const [cause] = response.error.message.split("\n");
+    return needsProof ? `cannot be inspected: ${cause}` : undefined;
+  }
+
+  const container = response.value;
   const health = fieldAt(container, "State", "Health");
-  const latest = listAt(health, "Log").at(-1);
   const intervalMs = numberAt(container, "Config", "Healthcheck", "Interval") / NANOSECONDS_PER_MS;
   const runsAgainInTime = (intervalMs || DEFAULT_HEALTH_INTERVAL_MS) < timeoutMs;
-  if (latest === undefined || !runsAgainInTime) return undefined;
+  if (health === undefined || !runsAgainInTime) return undefined;
 
+  // The log is empty after a restart of the node, and if a manager answers in the node's place.
+  const latest = listAt(health, "Log").at(-1);
   if (numberAt(health, "FailingStreak") > 0) {
     const line = pickErrorLine(textAt(latest, "Output").split("\n"));
     return `fails its health check${line && `: ${line}`}`;
   }
-  const isStale = Date.parse(textAt(latest, "Start")) < since;
-  return isStale ? "has passed no health check since the fault" : undefined;
+  if (!needsProof) return undefined;
+
+  const isNewPass =
+    fieldAt(latest, "ExitCode") === 0 && Date.parse(textAt(latest, "Start")) >= since;
+  return isNewPass ? undefined : "has passed no health check since the fault";
 }
