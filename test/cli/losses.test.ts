@@ -39,8 +39,9 @@ describe("a change that takes something away", function () {
   /** Returns the error, after checking that no service or stack has changed. */
   async function stops(cwd: string, line: string, env?: Variables): Promise<string> {
     const { view } = cluster.store;
+    // The row of a service that an earlier command removed may go at any time.
     const read = () => [
-      view.services.list().map(({ spec }) => spec),
+      view.services.list().flatMap(({ spec, removed }) => (removed ? [] : spec)),
       view.stacks.list().map(({ revisions }) => revisions.length),
     ];
     const before = read();
