@@ -141,6 +141,11 @@ describe("the names of a task", () => {
     expect(find("tasks.queue")).to.equal("10.65.6.1");
   });
 
+  it("are not forwarded in the cluster's zone while the task is missing (R3)", () => {
+    expect(find("mq-1.skein.internal")).to.equal("10.65.6.1");
+    expect([find("mq-2.skein.internal"), find("mq-2")]).to.deep.equal(["nxdomain", "forward"]);
+  });
+
   it("have the aliases that a client links to them", () => {
     expect(find("broker", "back", new Map([["broker", "mq-1"]]))).to.equal("10.65.6.1");
   });
