@@ -39,8 +39,6 @@ export interface Suite {
   readonly background?: true;
   /** Runs after all other jobs, with the machine to itself. */
   readonly exclusive?: true;
-  /** Downloads packages, so it gets no network namespace of its own. */
-  readonly hostNetwork?: true;
   /** Uses real processes and real time, so a file that only timed out is retried once. */
   readonly realProcesses?: true;
   /** The command line chose only some files of its one process. */
@@ -461,14 +459,12 @@ const LONG: readonly Definition[] = [
   {
     name: "real programs",
     ...REAL,
-    hostNetwork: true,
     mocha: ["test/real-programs/stacks.test.ts"],
     needs: ["root", "namespaces", "nftables", "docker"],
   },
   {
     // Never retried: a timeout may be a failover that did not happen.
     name: "postgres-ha",
-    hostNetwork: true,
     // It bounds an outage, and Patroni replaces a primary that is starved.
     exclusive: true,
     mocha: LONG_POSTGRES_HA,

@@ -143,15 +143,16 @@ async function execute(
   env: Readonly<Record<string, string>>,
   { job, directory, meter, capabilities, isAlone }: JobContext,
 ): Promise<number> {
-  const { background = false, hostNetwork = false, tier, env: defaults } = job.suite;
-  const hasOwnNetwork = !background && !hostNetwork && capabilities.get("namespaces") === undefined;
+  const { background = false, tier, env: defaults } = job.suite;
+  const hasOwnNetwork = !background && capabilities.get("namespaces") === undefined;
   const prefix = hasOwnNetwork ? ["unshare", "--net", "sh", "-c", SET_UP_NETWORK, "sh"] : [];
+  const network = hasOwnNetwork ? { SKEIN_TEST_RUNNER_NETWORK: `/proc/${process.pid}/ns/net` } : {};
   // A file, because a pipe would stay open for as long as any process that the test left.
   const log = join(directory, "output");
   const output = openSync(log, "w");
   const child = startSession(meter.wrap([...prefix, ...command]), {
     stdio: isAlone ? ["ignore", "inherit", "inherit"] : ["ignore", output, output],
-    env: { ...defaults, ...process.env, ...env },
+    env: { ...defaults, ...process.env, ...network, ...env },
     // The quick tier has no cluster to make way for.
     isBackground: background && tier !== "quick",
   });

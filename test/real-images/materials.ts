@@ -6,6 +6,7 @@ import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { runDownload } from "../support/download.ts";
 
 export const HERE = fileURLToPath(new URL(".", import.meta.url));
 export const { SKEIN_IMAGES_DIR: CACHE = "/var/cache/skein-real-images" } = process.env;
@@ -17,14 +18,14 @@ const TESTCONTAINERS = [
 ];
 const DEBIAN_PACKAGES = ["nginx", "postgresql", "python3-redis", "redis-server"];
 
-function run(program: string, ...args: string[]): void {
-  execFileSync(program, args, { stdio: "inherit" });
+function download(...command: readonly string[]): void {
+  runDownload(command, { stdio: "inherit" });
 }
 
 /** Returns the path of an archive of Debian's root. `servePackages` serves the packages. */
 export function downloadDebian(cache: string, suite: string, packages: readonly string[]): string {
   const root = join(cache, "debian.tar");
-  if (!fs.existsSync(root)) run("sh", join(HERE, "make-debian.sh"), cache, suite, ...packages);
+  if (!fs.existsSync(root)) download("sh", join(HERE, "make-debian.sh"), cache, suite, ...packages);
   return root;
 }
 
@@ -32,20 +33,13 @@ export function downloadDebian(cache: string, suite: string, packages: readonly 
 export function makeContexts(directory: string): void {
   const debian = downloadDebian(CACHE, "bookworm", DEBIAN_PACKAGES);
   if (!fs.existsSync(NPM_PACKAGES)) {
-    run("npm", "install", "--prefix", CACHE, "--ignore-scripts", ...TESTCONTAINERS);
+    download("npm", "install", "--prefix", CACHE, "--ignore-scripts", ...TESTCONTAINERS);
   }
   fs.cpSync(join(HERE, "images"), directory, { recursive: true });
   fs.copyFileSync(debian, join(directory, "debian/debian.tar"));
   const prefix = dirname(dirname(process.execPath));
-  run(
-    "tar",
-    "-cf",
-    join(directory, "node/node.tar"),
-    "-C",
-    prefix,
-    "bin/node",
-    "lib/node_modules/npm",
-  );
+  const files = ["bin/node", "lib/node_modules/npm"];
+  execFileSync("tar", ["-cf", join(directory, "node/node.tar"), "-C", prefix, ...files]);
 }
 
 /** Serves the cached Debian packages to `apt-get` in builds. */

@@ -4,6 +4,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BUSYBOX } from "../images/busybox.ts";
+import { runDownload } from "../support/download.ts";
 
 export const { SKEIN_PROGRAMS_DIR: CACHE = "/var/cache/skein-real-programs" } = process.env;
 export const TRIPLET = `${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
@@ -51,7 +52,7 @@ export function downloadPackages(names: readonly string[]): readonly string[] {
   fs.mkdirSync(CACHE, { recursive: true });
   const find = (name: string) => fs.readdirSync(CACHE).find((file) => file.startsWith(`${name}_`));
   const missing = names.filter((name) => find(name) === undefined);
-  if (missing.length > 0) execFileSync("apt-get", ["download", ...missing], { cwd: CACHE });
+  if (missing.length > 0) runDownload(["apt-get", "download", ...missing], { cwd: CACHE });
   return names.map((name) => join(CACHE, find(name) ?? name));
 }
 

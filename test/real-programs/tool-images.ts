@@ -7,6 +7,7 @@ import * as fs from "node:fs";
 import { basename, join } from "node:path";
 import { findHostTool } from "@skein/common/system/process/host-tool";
 import { BUSYBOX } from "../images/busybox.ts";
+import { runDownload } from "../support/download.ts";
 import { CACHE, downloadPackages, listLibraries } from "./image.ts";
 
 const TRAEFIK_VERSION = "3.7";
@@ -63,6 +64,6 @@ function downloadTraefik(): string {
     throw new Error(`Traefik is missing: install micromamba, or copy Traefik to ${program}`);
   }
   const wanted = ["--override-channels", "-c", "conda-forge", `traefik=${TRAEFIK_VERSION}`];
-  execFileSync("micromamba", ["create", "--yes", "--prefix", prefix, ...wanted]);
+  runDownload(["micromamba", "create", "--yes", "--prefix", prefix, ...wanted]);
   return program;
 }
