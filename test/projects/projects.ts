@@ -117,6 +117,8 @@ describe("other people's projects", function () {
         expect(out)
           .to.match(/crash/)
           .and.match(/ [1-9]\d* failed/);
+        const evidence = /^Logs, timeline and faults: (.*)/m.exec(out + err)?.[1];
+        fs.rmSync(must(evidence, "the evidence's path"), { recursive: true });
       } else {
         expect(code, out + err).to.equal(0);
         expect(out).to.match(/[1-9]\d* passed, (.*, )?0 failed/);
