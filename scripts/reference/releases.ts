@@ -72,6 +72,7 @@ export const RELEASES: readonly Release[] = [
       "A service can have its own error page, which only upgraded nodes show",
     ],
   },
+  { version: "0.18.0", formats: {}, features: [] },
 ];
 
 /** The formats of the last of these releases. */

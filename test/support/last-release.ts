@@ -47,6 +47,10 @@ export const RELEASE_0_16: Release = {
   commit: "11a631e87173e3497ed4243428cede88b2d7ff16",
   commandVersion: 17,
 };
+export const RELEASE_0_17: Release = {
+  commit: "f98824feb00fa4bf036e23b0dab3790cef3705c5",
+  commandVersion: 18,
+};
 /** Oldest first. Adding a commit here freezes its row in scripts/reference/releases.ts. */
 export const RELEASES: readonly Release[] = [
   FIRST_RELEASE,
@@ -56,6 +60,7 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_14,
   RELEASE_0_15,
   RELEASE_0_16,
+  RELEASE_0_17,
 ];
 /** This checkout has its command version, or the next one. */
 export const LAST_RELEASE = must(RELEASES.at(-1), "a release");
