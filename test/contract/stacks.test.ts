@@ -1,5 +1,5 @@
 /** Deploys, updates, rolls back and removes stacks through the API, and checks errors. */
-import { COMMAND_VERSION_MIN } from "@skein/manager/store/command-version";
+import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import { requestApi } from "../support/api-client.ts";
 import { FakeCluster } from "../support/fake-cluster.ts";
@@ -335,7 +335,7 @@ describe("stacks", () => {
   });
 
   it("are refused in a dry run if a manager lacks what they need", async () => {
-    const older = await FakeCluster.start(1, 0, COMMAND_VERSION_MIN - 1);
+    const older = await FakeCluster.start(1, 0, FEATURES.siteEvidence - 1);
     const route = "POST /skein/v1/stacks/early?dry-run=1";
     const body = { Compose: { services: { web: web() } } };
     const { status, message } = await requestApi(older.managers[0]?.socket ?? "", route, { body });

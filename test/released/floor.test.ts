@@ -11,7 +11,7 @@ import {
   type BuiltRelease,
   buildRelease,
   needRelease,
-  RELEASE_0_15,
+  RELEASE_0_16,
 } from "../support/last-release.ts";
 import { REPOSITORY } from "../support/local-cluster.ts";
 import { Machine } from "../support/machine.ts";
@@ -22,13 +22,13 @@ describe("the version floor", function floor() {
   this.timeout(300_000);
   let built: BuiltRelease;
 
-  before("0.15.0 (needs the repository's history)", function build() {
-    needRelease(this, RELEASE_0_15);
-    built = buildRelease(RELEASE_0_15);
+  before("0.16.0 (needs the repository's history)", function build() {
+    needRelease(this, RELEASE_0_16);
+    built = buildRelease(RELEASE_0_16);
   });
   after(() => built?.remove());
 
-  describe("on an installed server of 0.15.0", () => {
+  describe("on an installed server of 0.16.0", () => {
     const command = join(REPOSITORY, CLI_SCRIPT_PATH);
     let machine: InstalledMachine;
     let worker: number;
@@ -44,7 +44,7 @@ describe("the version floor", function floor() {
     after(() => machine?.remove());
 
     function expectOldWorker(): void {
-      expect(machine.installation.linked("current")).to.match(/^0\.15\.0/);
+      expect(machine.installation.linked("current")).to.match(/^0\.16\.0/);
       expect(machine.installation.readyWorker()).to.equal(worker);
     }
 
@@ -63,13 +63,13 @@ describe("the version floor", function floor() {
       const { socket } = must(machine.installation.settings(), "settings");
       const current = `${command} --host unix://${socket}`;
       expect(await machine.shFails(`${current} network create back`))
-        .to.include(`the server runs Skein 0.15.0, and this command needs ${PREVIOUS_RELEASE}`)
+        .to.include(`the server runs Skein 0.16.0, and this command needs ${PREVIOUS_RELEASE}`)
         .and.include(OLD_CLUSTER_STEPS);
       expect(await machine.sh("skein network ls")).to.not.include("back");
-      expect(await machine.sh(`${current} version`)).to.include("0.15.0");
+      expect(await machine.sh(`${current} version`)).to.include("0.16.0");
     });
   });
-  describe("in a cluster of 0.15.0", function cluster() {
+  describe("in a cluster of 0.16.0", function cluster() {
     this.bail(true);
     let first: Machine;
     let second: Machine;
@@ -137,7 +137,7 @@ describe("the version floor", function floor() {
 
     // The old worker itself logs the reason only at the level debug.
     it("refuses the old worker, and says why in skein status", async () => {
-      const reason = `it runs Skein 0.15.0, not ${PREVIOUS_RELEASE} or later`;
+      const reason = `it runs Skein 0.16.0, not ${PREVIOUS_RELEASE} or later`;
       await until(DEADLINE_MS, "the node's status has the reason", async () => {
         return (await readNode(second, worker)).Status.Message?.includes(reason);
       });

@@ -99,7 +99,6 @@ function describeUpgrade(scratch: (name: string) => string): void {
   it("upgrades a follower", () => upgradeNext("manager"));
   it("upgrades the other follower", () => upgradeNext("manager"));
   it("works with an old leader and new followers", () => expectToWork(LAST_RELEASE.commandVersion));
-  it("gives that leader no secret as a variable", () => cluster.expectNoSecretVariable());
   it("restarts the old leader, which returns as a follower", async () => {
     const machine = await cluster.nextOld("manager");
     await cluster.underLoad(() => cluster.restart(machine, machine.root), machine);
@@ -267,27 +266,6 @@ class MixedCluster {
       await this.compareDigests();
     });
     expect(await this.commandVersion()).to.equal(commandVersion);
-  }
-
-  /** The old leader would start the task without the variable. */
-  async expectNoSecretVariable(): Promise<void> {
-    const follower = this.managers.find(({ root }) => root === this.#scratch("package"));
-    const label = "skein.secret-env.WORD=word";
-    const app = { image: "host", command: "true", secrets: ["word"], labels: [label] };
-    const file = this.#scratch("compose.yml");
-    writeFileSync(
-      file,
-      JSON.stringify({ services: { app }, secrets: { word: { external: true } } }),
-    );
-    for (const command of [
-      `service update --container-label-add ${label} steady`,
-      `run --name app --secret word --container-label ${label} -- true`,
-      `stack deploy -c ${file} shop`,
-    ]) {
-      const ran = await follower?.skein(...command.split(" "));
-      expect(ran?.text, command).to.match(/the leader runs Skein .*\n.*skein upgrade/);
-      expect(ran?.code).to.equal(1);
-    }
   }
 
   /** Returns a machine of this role that still runs the release. The leader comes last. */

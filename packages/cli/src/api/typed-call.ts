@@ -4,7 +4,6 @@ import { RESPONSE_SCHEMAS } from "@skein/common/api/responses";
 import { fail, ok, type Result } from "@skein/common/result";
 import { decodeWith } from "@skein/common/schema";
 import type { ApiCallError, ApiClient, ApiRequest } from "./client.ts";
-import { findOldLeaderError } from "./old-leader.ts";
 
 export interface RouteCallOptions extends Omit<ApiRequest, "method" | "path"> {
   /** Fills the `{id}` or `{name}` of the route. */
@@ -18,9 +17,6 @@ export async function tryCallRoute<Route extends TypedEndpoint>(
   route: Route,
   { id = "", ...options }: RouteCallOptions = {},
 ): Promise<Result<EndpointResponse<Route>, ApiCallError>> {
-  const refusal = await findOldLeaderError(api, route, options.body);
-  if (refusal !== undefined) return fail(refusal);
-
   const [method, pattern] = route.split(" ") as [ApiRequest["method"], string];
   const path = pattern.replace(/\{\w+\}/, encodeURIComponent(id));
   return checkResponse(route, await api.call({ ...options, method, path }));

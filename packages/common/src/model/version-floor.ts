@@ -1,7 +1,7 @@
 /** A cluster upgrades node by node from the previous release only. Older programs are refused. */
 
 /** Raise it with each release, together with the managers' `COMMAND_VERSION_MIN`. */
-export const PREVIOUS_RELEASE = "0.16.0";
+export const PREVIOUS_RELEASE = "0.17.0";
 
 /** On one line, because an old release shows only the first line of a refused upgrade. */
 export const OLD_CLUSTER_STEPS =

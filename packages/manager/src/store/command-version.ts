@@ -16,7 +16,7 @@ export const COMMAND_VERSION = 18;
  * The previous release's command version. A leader raises an older cluster to it before anything
  * else, so only `apply` knows of lower versions.
  */
-export const COMMAND_VERSION_MIN = 17;
+export const COMMAND_VERSION_MIN = 18;
 /** The version of the first entries that any log can hold. */
 export const COMMAND_VERSION_FIRST = 1;
 
