@@ -82,6 +82,7 @@ import {
   openMemberLog,
 } from "./replication/shell/member-log.ts";
 import { requestFromWorker, restartAsNewCluster } from "./replication/shell/worker-request.ts";
+import { ReadTracker, watchReads } from "./store/read-tracker.ts";
 import { isSessionChange } from "./store/session-change.ts";
 import { CaServer } from "./trust/ca-server.ts";
 import { guardMachines } from "./trust/guard-machines.ts";
@@ -170,8 +171,7 @@ async function main(): Promise<void> {
   pollDeployments(backend);
   prefetchUpdates(backend);
   new ScheduledBackups(backend, stateDir).start();
-  manager.store.onChange((changes) => offsite?.changed(changes));
-  offsite.changed();
+  watchReads(backend, (view) => offsite?.startIfPlanned(view));
   adapters.log.write("info", "ready", { address: adapters.config.address });
   process.send?.({ kind: "ready" });
   listenToLauncher(adapters, manager);
@@ -193,9 +193,10 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
   const { tls } = adapters;
   const directory = join(stateDir, "identity");
   const base = createApiBackend({ ...adapters, manager });
+  const trustReads = new ReadTracker(base.view);
   const trust = new CaServer({
     ...adapters,
-    backend: base,
+    backend: { ...base, view: trustReads.view },
     storeKeys: {
       read: () => readStoreKeys(directory),
       write: (key) => writeStoreKey(directory, key),
@@ -214,8 +215,7 @@ function openTrust(adapters: Adapters, manager: Manager): ApiBackend {
   trustService = trust;
   issuer = new CertificateIssuer(base, trust.keyring, adapters.clock);
   manager.store.onChange((changes) => {
-    const rows = changes.filter(({ table }) => table === "cluster" || table === "node");
-    if (!rows.every(isSessionChange)) trust.changed();
+    if (trustReads.isAffectedBy(changes.filter((one) => !isSessionChange(one)))) trust.changed();
     if (changes.some(({ table }) => table === "cluster")) clients?.clientsChanged();
   });
   trust.changed();

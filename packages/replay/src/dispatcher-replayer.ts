@@ -5,7 +5,6 @@ import type { NodeId } from "@skein/common/ids";
 import type { StoreHistory } from "@skein/common/recording/incident";
 import { summarizeStep } from "@skein/common/recording/step-summary";
 import type { Instant } from "@skein/common/time";
-import { affectsDispatcher } from "@skein/manager/leader/dispatcher/affected-by-change";
 import { describeDispatcherEffect } from "@skein/manager/leader/dispatcher/describe";
 import type { Dispatcher } from "@skein/manager/leader/dispatcher/dispatcher";
 import {
@@ -37,8 +36,6 @@ export class DispatcherReplayer implements StateMachineReplayer {
   readonly #nodes = new Map<number, NodeId>();
   /** The store's changes that the dispatcher has not received, by index. */
   readonly #changes = new Map<number, readonly RowChange[]>();
-  /** The indexes of those that it must still receive. */
-  readonly #undelivered = new Set<number>();
 
   constructor(state: unknown, draws: RecordedRandom, history: StoreHistory) {
     // A recording is trusted this far. A replay reports whatever a wrong one throws.
@@ -47,8 +44,7 @@ export class DispatcherReplayer implements StateMachineReplayer {
     this.#cursor = new StoreHistoryCursor(history);
     const store = this.#cursor.at(saved.index);
     store.onChange((changes) => {
-      this.#changes.set(store.view.index, changes);
-      if (affectsDispatcher(changes)) this.#undelivered.add(store.view.index);
+      if (changes.length > 0) this.#changes.set(store.view.index, changes);
     });
     this.#dispatcher = restoreDispatcher(saved, store.view, draws);
     for (const { id, nodeId } of this.#dispatcher.inspect().connections)
@@ -91,8 +87,10 @@ export class DispatcherReplayer implements StateMachineReplayer {
   #restoreInput(recorded: RecordedDispatcherInput): DispatcherInput | Wake {
     if (recorded.kind !== "changed") return recorded;
     const changes = must(this.#changes.get(recorded.index), `the changes of ${recorded.index}`);
-    this.#changes.delete(recorded.index);
-    this.#undelivered.delete(recorded.index);
+    // Changes arrive in order. A saved incident may leave some out.
+    for (const index of this.#changes.keys()) {
+      if (index <= recorded.index) this.#changes.delete(index);
+    }
     return { kind: "changed", changes };
   }
 
@@ -108,7 +106,7 @@ export class DispatcherReplayer implements StateMachineReplayer {
   /** The invariants hold only once the dispatcher has received what the view shows. */
   #check(): readonly ReplayMarker[] {
     return this.#checks.run((isDue) => {
-      if (!isDue || this.#undelivered.size > 0) return 0;
+      if (!isDue || this.#changes.size > 0) return 0;
       const { view } = this.#cursor.store;
       checkDispatcherInvariants(view, this.#dispatcher.inspect());
       return view.nodes.size;

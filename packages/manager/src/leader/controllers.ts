@@ -56,9 +56,7 @@ export const controllers: readonly Controller[] = [
   { name: "rotate-root", decide: finishRootRotation },
 ];
 
-/** No controller reads configs. The scheduler reads sessions, but only after a cold start. */
+/** Controllers read sessions only after a cold start. */
 export function affectsControllers(changes: readonly RowChange[], isColdStart: boolean): boolean {
-  return changes.some(
-    (change) => change.table !== "config" && (isColdStart || !isSessionChange(change)),
-  );
+  return isColdStart || !changes.every(isSessionChange);
 }

@@ -37,7 +37,6 @@ import type { ClusterView, RowChange } from "../store/view.ts";
 import { AttachmentServer } from "./attachment-server.ts";
 import { ControllerRunner } from "./controller-runner.ts";
 import { affectsControllers, controllers } from "./controllers.ts";
-import { affectsDispatcher } from "./dispatcher/affected-by-change.ts";
 import {
   createRecordedDispatcher,
   type RecordedDispatcher,
@@ -141,7 +140,7 @@ export class LeaderRuntime {
 
   changed(changes: readonly RowChange[]): void {
     if (this.#closed || changes.length === 0) return;
-    if (affectsDispatcher(changes)) this.#dispatcher.submit({ kind: "changed", changes });
+    this.#dispatcher.submit({ kind: "changed", changes });
     const { isColdStart = false } = this.#options;
     if (affectsControllers(changes, isColdStart)) this.#controllers.changed();
     this.#lessor.changed(changes);

@@ -9,6 +9,7 @@ import { getSecretAssociatedData } from "@skein/common/model/secret";
 import { generateNodeKey } from "@skein/common/system/tls/certificates";
 import type { ReplicationAccess } from "../../replication/shell/access.ts";
 import type { Command } from "../../store/command.ts";
+import { ReadTracker } from "../../store/read-tracker.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { Keyring } from "../../trust/keyring.ts";
 import { CertificateOrders } from "../orders.ts";
@@ -42,6 +43,7 @@ export interface IssuerBackend extends ReplicationAccess {
 
 export class CertificateIssuer {
   readonly #backend: IssuerBackend;
+  readonly #reads: ReadTracker;
   readonly #keyring: Keyring;
   readonly #clock: Clock;
   readonly #checkHost: typeof checkHost;
@@ -56,11 +58,11 @@ export class CertificateIssuer {
     this.#keyring = keyring;
     this.#clock = clock;
     this.#checkHost = check;
+    this.#reads = new ReadTracker(backend.view);
     backend.watch((changes) => {
-      const isRelevant = ({ table }: RowChange): boolean =>
-        table === "service" || table === "secret" || table === "cluster";
-      if (changes.some(isRelevant)) this.changed();
+      if (this.#reads.isAffectedBy(changes)) this.changed();
     });
+    this.changed();
   }
 
   /** Call when this manager's role has changed. */
@@ -100,7 +102,8 @@ export class CertificateIssuer {
   }
 
   #context(): AcmeContext {
-    const { view, config } = this.#backend;
+    const { config } = this.#backend;
+    const { view } = this.#reads;
     // The leader of a local cluster may be a machine that has joined it.
     const isLocal = config.local || view.nodes.list().some(isLocalNode);
     const settings = readAcmeSettings(view.cluster?.labels ?? {}, isLocal);

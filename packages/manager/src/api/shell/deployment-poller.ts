@@ -1,4 +1,5 @@
 /** Asks the nodes for the evidence about deployments (leader/deployments/watcher.ts). */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProbeResult } from "@skein/common/api/site";
 import type { SiteEntry } from "@skein/common/model/site";
@@ -15,6 +16,7 @@ import {
   type VolumeCheck,
 } from "../../leader/deployments/watcher.ts";
 import { TRIAL_POLL_MS } from "../../leader/orchestrator/trial-counter.ts";
+import { watchReads } from "../../store/read-tracker.ts";
 import type { ApiBackend } from "./backend.ts";
 import { readAllTraffic } from "./routes/diagnostics.ts";
 import { probeTask, readEntryCounts } from "./workers/site.ts";
@@ -44,18 +46,13 @@ export async function measureSite(
 
 export function pollDeployments(backend: ApiBackend): void {
   let isPolling = false;
-  const start = (): void => {
-    if (isPolling) return;
+  watchReads(backend, (view) => {
+    if (isPolling || !needsWatcher(view)) return;
     isPolling = true;
     void poll(backend).finally(() => {
       isPolling = false;
     });
-  };
-
-  backend.watch((changes) => {
-    if (changes.some(({ table }) => table === "service" || table === "stack")) start();
   });
-  start();
 }
 
 /** A follower only waits here, because it may become the leader. */

@@ -15,6 +15,7 @@ import { isUpdateRunning } from "../../leader/orchestrator/update-config.ts";
 import { isGoingBack } from "../../leader/scheduler/disk-room.ts";
 import { UPDATE_START_MS_MAX } from "../../limits.ts";
 import { batchCommands } from "../../store/in-batches.ts";
+import { watchReads } from "../../store/read-tracker.ts";
 import type { ApiBackend } from "./backend.ts";
 import { requestNode } from "./workers/request.ts";
 
@@ -25,19 +26,14 @@ const PREFETCH_RETRIES_MS = [500, 1500, 3000];
 
 export function prefetchUpdates(backend: ApiBackend): void {
   const followed = new Set<string>();
-  const start = (): void => {
-    for (const service of backend.view.services.list().filter(isUpdateRunning)) {
+  watchReads(backend, (view) => {
+    for (const service of view.services.list().filter(isUpdateRunning)) {
       const key = `${service.id}/${service.specIndex}`;
       if (followed.has(key)) continue;
       followed.add(key);
       void followUpdate(backend, service).finally(() => followed.delete(key));
     }
-  };
-
-  backend.watch((changes) => {
-    if (changes.some(({ table }) => table === "service")) start();
   });
-  start();
 }
 
 /** A follower only waits here, because it may become the leader. */

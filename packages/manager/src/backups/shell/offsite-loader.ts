@@ -5,7 +5,7 @@ import { fail } from "@skein/common/result";
 import { removeResticSessions } from "@skein/common/system/restic/leftovers";
 import type { AccessResolver } from "../../replication/dependencies.ts";
 import { readOffsitePlan } from "../../store/backups/offsite-plan.ts";
-import type { RowChange } from "../../store/view.ts";
+import type { ClusterView } from "../../store/view.ts";
 import type { OffsiteAccess } from "./offsite-access.ts";
 import type { OffsiteBackupDeps, OffsiteBackups } from "./offsite-backups.ts";
 
@@ -30,10 +30,8 @@ export class OffsiteLoader {
       .then(done, (error: unknown) => done(fail(errorMessage(error))));
   };
 
-  /** Call it once without changes, when the manager has started. */
-  changed(changes?: readonly RowChange[]): void {
-    if (changes?.every(({ table }) => table !== "cluster" && table !== "secret")) return;
-    if (readOffsitePlan(this.#deps.view) === undefined) return;
+  startIfPlanned(view: ClusterView): void {
+    if (readOffsitePlan(view) === undefined) return;
     this.#load().then(
       (backups) => backups.start(),
       (error) =>

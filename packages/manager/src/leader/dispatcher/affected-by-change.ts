@@ -1,15 +1,15 @@
 /** Works out which routes and assignments a changed row of the store may affect. */
-import { unreachable } from "@skein/common/assert";
 import { type NodeId, nodeId, type ServiceId, serviceId, type TaskId } from "@skein/common/ids";
 import { isLocalNode, type Node } from "@skein/common/model/node";
 import type { Secret } from "@skein/common/model/secret";
-import type { Task } from "@skein/common/model/task";
+import type { Slot, Task } from "@skein/common/model/task";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { ACCOUNT_SECRET_NAME } from "../../acme/records.ts";
 import type { ClusterView, RowChange, TableName } from "../../store/view.ts";
 import { listJoinedNodes } from "../scheduler/joined-machines.ts";
 import { mayChangeOwner } from "../volumes/sets/holds.ts";
+import { listSetServices } from "../volumes/sets/members.ts";
 import { listAttachmentRouteIds } from "./attachment-routes.ts";
 import { ignoresStopSignal } from "./last-tasks.ts";
 import { getTaskRoutingRole } from "./routes.ts";
@@ -19,6 +19,8 @@ import { mayBootWithoutLeader, mayHaveStoppedTasks } from "./stopped-tasks.ts";
 /** Callbacks that tell the dispatcher what is affected. */
 export interface DispatcherChangeCallbacks {
   route(id: ServiceId): void;
+  /** All routes are affected, if any route has read the table. */
+  routesThatRead(table: TableName): void;
   assignment(nodeId: NodeId, taskId: TaskId): void;
   /** All assignments of the node are affected. */
   assignments(nodeId: NodeId): void;
@@ -28,28 +30,6 @@ export interface DispatcherChangeCallbacks {
 interface Rows<Row> {
   readonly before: Row | undefined;
   readonly after: Row | undefined;
-}
-
-/** Whether a change of the table can alter anything that is sent to a worker. */
-const IS_DISPATCHED: Readonly<Record<TableName, boolean>> = {
-  cluster: true,
-  node: true,
-  service: true,
-  task: true,
-  secret: true,
-  slot: false,
-  config: false,
-  network: false,
-  stack: false,
-  bundle: false,
-  image: false,
-  volume: false,
-  "volume-set": true,
-};
-
-/** False for a command that the dispatcher need not be notified of. That saves it a step. */
-export function affectsDispatcher(changes: readonly RowChange[]): boolean {
-  return changes.some(({ table }) => IS_DISPATCHED[table]);
 }
 
 export function notifyDispatcherOfChange(
@@ -73,24 +53,32 @@ export function notifyDispatcherOfChange(
       secretChanged(view, change as Rows<Secret>, listener);
       return;
     case "volume-set":
-      setChanged(change as Rows<VolumeSet>, listener);
+      setChanged(view, change as Rows<VolumeSet>, listener);
       return;
-    case "cluster":
     case "slot":
-    case "config":
-    case "network":
-    case "stack":
-    case "bundle":
-    case "image":
-    case "volume":
+      slotChanged(change as Rows<Slot>, listener);
       return;
     default:
-      unreachable(change.table);
+      // The cases above only save work. No table is ignored.
+      listener.routesThatRead(change.table);
   }
 }
 
-/** An assignment says whether the task's volumes have a standby. */
-function setChanged({ before, after }: Rows<VolumeSet>, listener: DispatcherChangeCallbacks): void {
+/** A route says whether a successor is starting, and whether a stopped task has been replaced. */
+function slotChanged({ before, after }: Rows<Slot>, listener: DispatcherChangeCallbacks): void {
+  const slot = after ?? before;
+  if (slot !== undefined) listener.route(slot.serviceId);
+}
+
+/** A route depends on whether a set holds its tasks, and an assignment on the set's standby. */
+function setChanged(
+  view: ClusterView,
+  { before, after }: Rows<VolumeSet>,
+  listener: DispatcherChangeCallbacks,
+): void {
+  const services = [before, after].flatMap((set) => (set ? listSetServices(view, set) : []));
+  for (const { id } of services) listener.route(id);
+
   const [was, is] = [before, after].map((set) => (set && mayChangeOwner(set) ? set : undefined));
   if (was?.owner?.nodeId === is?.owner?.nodeId && was?.volumes.join() === is?.volumes.join())
     return;

@@ -9,7 +9,8 @@
 import { compareIds } from "@skein/common/ids";
 import { countEncodedBytes } from "@skein/common/wire/codec";
 import type { MessageToWorker } from "@skein/common/wire/dispatch-messages";
-import type { ClusterView } from "../../store/view.ts";
+import { trackReads } from "../../store/read-tracker.ts";
+import type { ClusterView, TableName } from "../../store/view.ts";
 import { DISPATCH_BATCH_BYTES } from "./limits.ts";
 
 export interface TableUpdate<Id, Row> {
@@ -40,6 +41,10 @@ export class BroadcastTable<Id extends string, Row extends object> {
   private readonly kind: TableSource<Id, Row>;
   private readonly rows = new Map<Id, Row>();
   private readonly dirty = new Set<Id>();
+  /** The tables of the store that rows were built from. A saved incident may lack it. */
+  private tablesRead: Set<TableName> | undefined;
+  /** One of those tables has changed, so any row may have. */
+  private isAllDirty = false;
   private current = 1;
   /** All changes up to this index of the store have been seen. */
   private index: number;
@@ -51,7 +56,7 @@ export class BroadcastTable<Id extends string, Row extends object> {
     this.kind = kind;
     this.index = view.index;
     this.flushedIndex = view.index;
-    for (const row of kind.listRows(view)) this.rows.set(kind.getId(row), row);
+    for (const row of kind.listRows(this.track(view))) this.rows.set(kind.getId(row), row);
   }
 
   complete(): readonly MessageToWorker[] {
@@ -67,8 +72,13 @@ export class BroadcastTable<Id extends string, Row extends object> {
     this.dirty.add(id);
   }
 
+  /** For a change whose effect on single rows the caller does not know. */
+  markReaders(table: TableName): void {
+    if (this.tablesRead?.has(table)) this.isAllDirty = true;
+  }
+
   isDirty(): boolean {
-    return this.dirty.size > 0;
+    return this.isAllDirty || this.dirty.size > 0;
   }
 
   version(): number {
@@ -79,9 +89,7 @@ export class BroadcastTable<Id extends string, Row extends object> {
   flush(view: ClusterView): readonly MessageToWorker[] {
     const put: Row[] = [];
     const remove: Id[] = [];
-    const ids = [...this.dirty].flatMap((id) => this.kind.listAffectedIds?.(id) ?? [id]);
-    for (const id of ids.sort(compareIds)) {
-      const row = this.kind.findRow(view, id);
+    for (const [id, row] of this.buildDirtyRows(this.track(view))) {
       if (row === undefined) {
         if (this.rows.delete(id)) remove.push(id);
       } else if (JSON.stringify(this.rows.get(id)) !== JSON.stringify(row)) {
@@ -90,11 +98,29 @@ export class BroadcastTable<Id extends string, Row extends object> {
       }
     }
     this.dirty.clear();
+    this.isAllDirty = false;
     this.flushedIndex = this.index;
     if (put.length === 0 && remove.length === 0) return [];
     this.cached = undefined;
     this.current += 1;
     return this.messages(false, { put, remove });
+  }
+
+  private track(view: ClusterView): ClusterView {
+    this.tablesRead ??= new Set();
+    return trackReads(view, this.tablesRead);
+  }
+
+  /** Sorted by id. A row that no longer exists is undefined. */
+  private buildDirtyRows(view: ClusterView): readonly (readonly [Id, Row | undefined])[] {
+    const { kind } = this;
+    if (!this.isAllDirty) {
+      const ids = [...this.dirty].flatMap((id) => kind.listAffectedIds?.(id) ?? [id]);
+      return ids.sort(compareIds).map((id) => [id, kind.findRow(view, id)]);
+    }
+    const rows = new Map(kind.listRows(view).map((row) => [kind.getId(row), row]));
+    const ids = new Set([...this.rows.keys(), ...rows.keys()]);
+    return [...ids].sort(compareIds).map((id) => [id, rows.get(id)]);
   }
 
   private buildComplete(): readonly MessageToWorker[] {

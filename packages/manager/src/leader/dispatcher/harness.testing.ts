@@ -12,7 +12,6 @@ import type {
 import type { Command } from "../../store/command.ts";
 import { SmallCluster } from "../orchestrator/small-cluster.testing.ts";
 import type { ProbeResult } from "./absence.ts";
-import { affectsDispatcher } from "./affected-by-change.ts";
 import { describeDispatcherEffect } from "./describe.ts";
 import { createDispatcher, type Dispatcher } from "./dispatcher.ts";
 import { checkDispatcherInvariants } from "./invariants.ts";
@@ -62,7 +61,7 @@ export class DispatcherHarness {
     this.cluster.changes = [];
     act(this.cluster);
     const { changes } = this.cluster;
-    return affectsDispatcher(changes) ? this.step({ kind: "changed", changes }) : [];
+    return changes.length > 0 ? this.step({ kind: "changed", changes }) : [];
   }
 
   advance(milliseconds: number): readonly string[] {

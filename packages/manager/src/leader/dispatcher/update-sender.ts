@@ -79,6 +79,7 @@ export class WorkerUpdateSender {
     this.certificates.changed(change);
     notifyDispatcherOfChange(this.view, change, {
       route: (id) => this.routes.mark(id),
+      routesThatRead: (table) => this.routes.markReaders(table),
       assignment: (nodeId, taskId) => {
         const connection = this.roster.findLive(nodeId);
         connection?.phase.assignments.mark(taskId);

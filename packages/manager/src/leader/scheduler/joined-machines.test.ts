@@ -366,6 +366,7 @@ describe("the published ports of a local cluster that a machine has joined", () 
         { ...change, ...rows },
         {
           route: (id) => marked.push(id),
+          routesThatRead: ignore,
           assignment: ignore,
           assignments: ignore,
           node: ignore,

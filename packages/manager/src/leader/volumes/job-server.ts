@@ -18,9 +18,10 @@ import { fail, type Result } from "@skein/common/result";
 import { SHORT_TEXT_MAX } from "@skein/common/schema";
 import type { JobList, JobMessage } from "@skein/common/wire/volume-messages";
 import type { AccessResolver, OffsiteJob } from "../../replication/dependencies.ts";
+import { ReadTracker } from "../../store/read-tracker.ts";
 import type { RowChange } from "../../store/view.ts";
 import type { VolumeServerDeps } from "./server.ts";
-import { affectsVolumeJobs, listNodeJobs } from "./sets/jobs.ts";
+import { listNodeJobs } from "./sets/jobs.ts";
 import { planJobResult } from "./sets/results.ts";
 
 /** The pause after a read or a write that failed. */
@@ -61,12 +62,14 @@ interface Watcher {
 
 export class JobServer {
   readonly #deps: JobServerDeps;
+  readonly #reads: ReadTracker;
   /** By connection. */
   readonly #watchers = new Map<number, Watcher>();
   readonly #timers = new Map<number, Timer>();
 
   constructor(deps: JobServerDeps) {
     this.#deps = deps;
+    this.#reads = new ReadTracker(deps.view);
   }
 
   /** A node's id comes from its certificate, so it reports only on its own jobs. */
@@ -88,7 +91,7 @@ export class JobServer {
   }
 
   changed(changes: readonly RowChange[]): void {
-    if (this.#watchers.size > 0 && affectsVolumeJobs(changes)) this.#serveAfter(0);
+    if (this.#watchers.size > 0 && this.#reads.isAffectedBy(changes)) this.#serveAfter(0);
   }
 
   listProgress(setId: string): readonly RunningJob[] {
@@ -134,7 +137,7 @@ export class JobServer {
   }
 
   #update({ nodeId, entries }: Watcher): void {
-    const jobs = listNodeJobs(this.#deps.view, nodeId);
+    const jobs = listNodeJobs(this.#reads.view, nodeId);
     const ids = new Set(jobs.map(({ id }) => id));
     for (const [id, { accessTimer }] of entries) {
       if (ids.has(id)) continue;

@@ -14,6 +14,7 @@ import { saveFile } from "@skein/common/system/fs/background-writes";
 import { untilTickMs } from "@skein/common/time";
 import * as v from "valibot";
 import { FORWARD_TIMEOUT_MS } from "../../../limits.ts";
+import { watchReads } from "../../../store/read-tracker.ts";
 import { isRehearsal } from "../../../store/rehearsal.ts";
 import { AlertMachine } from "../../alerts/alert-machine.ts";
 import { formatWebhookPayload } from "../../alerts/format.ts";
@@ -68,10 +69,9 @@ export class AlertNotifier {
     this.#clock = clock;
     this.#path = path;
     this.#saved = readSavedStates(path);
-    backend.watch((changes) => {
-      if (changes.some(({ table }) => table === "secret")) this.#schedule();
+    watchReads(backend, (view) => {
+      if (listWebhooks(view).length > 0) this.#schedule();
     });
-    this.#schedule();
   }
 
   /** Resolves to undefined if the receiver accepted a test message, or else to the reason. */

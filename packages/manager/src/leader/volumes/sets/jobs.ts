@@ -1,14 +1,14 @@
 /**
  * Derives each node's jobs from the table. Their IDs are stored, so a new leader lists the same.
  */
-import type { NodeId } from "@skein/common/ids";
+import type { LogIndex, NodeId } from "@skein/common/ids";
 import { readLabel } from "@skein/common/model/labels/read";
 import { getSetRepository } from "@skein/common/model/offsite";
 import type { Service } from "@skein/common/model/service";
 import { SNAPSHOT_KEEP_DEFAULT } from "@skein/common/model/snapshot-labels";
 import type { VolumeJob, VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Standby, VolumeOperation, VolumeSet } from "@skein/common/model/volume-set";
-import type { ClusterView, RowChange } from "../../../store/view.ts";
+import type { ClusterView } from "../../../store/view.ts";
 import { isSetLabeled } from "./coverage.ts";
 import { isSetLocked } from "./holds.ts";
 import { findMissingImages, findSetFault, findSnapshotKeep, listSetServices } from "./members.ts";
@@ -18,38 +18,25 @@ import { listTargetVolumes } from "./switch.ts";
 
 type PlacedJob = readonly [Place | undefined, VolumeJob];
 
-const READ_TABLES: ReadonlySet<RowChange["table"]> = new Set([
-  "volume-set",
-  "volume",
-  "node",
-  "service",
-]);
-
-export function affectsVolumeJobs(changes: readonly RowChange[]): boolean {
-  return changes.some(({ table }) => READ_TABLES.has(table));
-}
-
 interface Known {
-  readonly inputs: readonly unknown[];
+  readonly index: LogIndex;
   readonly jobs: ReadonlyMap<NodeId, readonly VolumeJob[]>;
 }
 
-const known = new WeakMap<readonly VolumeSet[], Known>();
+/** The jobs of all nodes are listed together, once for each state of the store. */
+const known = new WeakMap<ClusterView, Known>();
 const NO_JOBS: readonly VolumeJob[] = [];
 
 export function listNodeJobs(view: ClusterView, nodeId: NodeId): readonly VolumeJob[] {
   const node = view.nodes.get(nodeId);
   if (view.volumeSets.size === 0 || node === undefined || !runsVolumeJobs(node)) return NO_JOBS;
-  const sets = view.volumeSets.list();
-  const inputs = [view.volumes.list(), view.nodes.list(), view.services.list()];
-  const last = known.get(sets);
-  if (last?.inputs.every((input, at) => input === inputs[at]))
-    return last.jobs.get(nodeId) ?? NO_JOBS;
+  const last = known.get(view);
+  if (last?.index === view.index) return last.jobs.get(nodeId) ?? NO_JOBS;
   const jobs = new Map<NodeId, VolumeJob[]>();
-  for (const [place, job] of sets.flatMap((set) => listSetJobs(view, set))) {
+  for (const [place, job] of view.volumeSets.list().flatMap((set) => listSetJobs(view, set))) {
     if (place && jobs.get(place.nodeId)?.push(job) === undefined) jobs.set(place.nodeId, [job]);
   }
-  known.set(sets, { inputs, jobs });
+  known.set(view, { index: view.index, jobs });
   return jobs.get(nodeId) ?? NO_JOBS;
 }
 
