@@ -23,7 +23,6 @@ import {
   Journal,
   NO_PROGRESS,
 } from "./test/journal.ts";
-import { MachineSpeed } from "./test/machine-speed.ts";
 import { printFailures, printReport } from "./test/report.ts";
 import { type JobOutcome, runJob } from "./test/run-job.ts";
 import { runInLanes, selectShard, sortLongestFirst } from "./test/schedule.ts";
@@ -66,7 +65,6 @@ const lanes = Math.min(tier === "full" ? cores + 1 : cores, LANES_MAX);
 const networkLanes = capabilities.get("namespaces") === undefined ? lanes : 1;
 const bundles = await bundleJobs(jobs);
 const isAlone = jobs.length === 1;
-const speed = new MachineSpeed();
 const outcomes: JobOutcome[] = [...earlier.outcomes];
 const readSeconds = (): number => earlier.seconds + process.uptime();
 await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
@@ -75,13 +73,11 @@ await runInLanes(jobs, { lanes, networkLanes }, async (job) => {
   journal?.save({ outcomes, seconds: readSeconds() });
   printFailures(outcome);
 });
-const slowdown = await speed.stop();
-if (COUNTS_DAEMONS || sorted.length === 1) saveRunTimes(outcomes, slowdown);
+if (COUNTS_DAEMONS || sorted.length === 1) saveRunTimes(outcomes);
 const hasPassed = printReport(outcomes, {
   isStrict: process.env["SKEIN_TEST_STRICT"] === "1",
   failsOnRetry: process.env["SKEIN_TEST_STRICT_RETRIES"] === "1",
   seconds: readSeconds(),
-  slowdown,
   commit,
 });
 journal?.finish();

@@ -34,7 +34,6 @@ function report(
       isStrict,
       failsOnRetry,
       seconds: 1,
-      slowdown: 1,
     });
     expect(hasPassed).to.equal(lines.at(-1)?.endsWith(", 0 failed"));
   } finally {

@@ -16,8 +16,6 @@ export interface ReportOptions {
   readonly failsOnRetry: boolean;
   /** Wall time, with that of the interrupted runs that this one continued. */
   readonly seconds: number;
-  /** How many seconds this machine needs for one second of the reference machine. */
-  readonly slowdown: number;
   /** Set if the outcomes are those of this commit's whole long tier. */
   readonly commit?: string | undefined;
 }
@@ -57,7 +55,7 @@ export function printReport(outcomes: readonly JobOutcome[], options: ReportOpti
   return failed === 0;
 }
 
-function printTimes(outcomes: readonly JobOutcome[], { seconds, slowdown }: ReportOptions): void {
+function printTimes(outcomes: readonly JobOutcome[], { seconds }: ReportOptions): void {
   const printRow = ({ wall, cpu }: Times, counts: readonly unknown[], name: string): void => {
     const cells = [wall.toFixed(1), cpu.toFixed(1), ...[0, 1, 2].map((at) => counts[at] ?? "")];
     console.log(`${cells.map((cell) => String(cell).padStart(8)).join("")}  ${name}`);
@@ -74,9 +72,7 @@ function printTimes(outcomes: readonly JobOutcome[], { seconds, slowdown }: Repo
   }
   const cpu = outcomes.reduce((sum, { times }) => sum + times.cpu, 0);
   printRow({ wall: seconds, cpu }, [], "the whole run");
-  if (COUNTS_DAEMONS || outcomes.length === 1) {
-    console.log(`That is ${Math.round(cpu / slowdown)} s of CPU on the reference machine.`);
-  } else {
+  if (!COUNTS_DAEMONS && outcomes.length > 1) {
     console.log("CPU times leave out daemons: counting them needs root and cgroup v1's cpuacct.");
   }
 }

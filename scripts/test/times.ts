@@ -1,10 +1,9 @@
-/** The stored time of each job. It orders the jobs, divides them into shards, and has a budget. */
+/** The stored time of each job. It is a hint for the order of the jobs, and for the shards. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Times } from "./cpu-meter.ts";
 import type { JobOutcome } from "./run-job.ts";
 
-/** The CPU times are those of the reference machine. */
 export type StoredTimes = Readonly<Record<string, Times>>;
 
 const STORED_FILE = "scripts/test/times.json";
@@ -15,17 +14,16 @@ export function readStoredTimes(): StoredTimes {
   return readTimes(STORED_FILE);
 }
 
-/** `slowdown` is how many seconds this machine needs for one second of the reference machine. */
-export function saveRunTimes(outcomes: readonly JobOutcome[], slowdown: number): void {
-  writeTimes(MEASURED_FILE, { ...readTimes(MEASURED_FILE), ...scaleTimes(outcomes, slowdown) });
+export function saveRunTimes(outcomes: readonly JobOutcome[]): void {
+  writeTimes(MEASURED_FILE, { ...readTimes(MEASURED_FILE), ...selectWholeRuns(outcomes) });
 }
 
 /** Leaves out the jobs whose time is not that of one whole run. */
-export function scaleTimes(outcomes: readonly JobOutcome[], slowdown: number): StoredTimes {
+export function selectWholeRuns(outcomes: readonly JobOutcome[]): StoredTimes {
   const entries = outcomes
     .filter(({ failures, passedOnRetry }) => failures.length + passedOnRetry.length === 0)
     .filter(({ job, passes }) => passes.length > 0 && job.suite.isPartial !== true)
-    .map(({ job, times }) => [job.name, { wall: times.wall, cpu: times.cpu / slowdown }]);
+    .map(({ job, times }) => [job.name, times]);
   return Object.fromEntries(entries);
 }
 
