@@ -27,6 +27,8 @@ export interface Suite {
   readonly needs?: readonly Capability[];
   /** Repeats files of other suites. The tests and their clusters run on this Node.js. */
   readonly node?: OtherNode;
+  /** Repeats files of the quick tier, which CI runs as an ordinary user. */
+  readonly repeatsAsRoot?: true;
   /** Defaults. A variable that the user has set wins. */
   readonly env?: Readonly<Record<string, string>>;
   /** The seed in `env`, if each run draws a new one. */
@@ -235,6 +237,14 @@ const SHARING = [
 ];
 
 const FULL: readonly Definition[] = [
+  {
+    // These folders have code that only root reaches.
+    name: "units as root",
+    ...SMALL,
+    repeatsAsRoot: true,
+    mocha: ["packages/common/src/system/**/*.test.ts", "packages/worker/src/**/*.test.ts"],
+    needs: ["root"],
+  },
   { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"], except: ONLY_LONG },
   {
     name: "five hosts",

@@ -28,10 +28,9 @@ describe("the selection of suites", () => {
     expect(selectSuites(ALL, "full", ["images", "unit"])).to.deep.equal({ suites: [unit, images] });
   });
 
-  it("runs no test file twice on a commit", () => {
-    const files = SUITES.filter(({ tier, node }) => tier !== "long" && !node).flatMap(
-      listSuiteFiles,
-    );
+  it("runs no test file twice on a commit, as one user on one Node.js", () => {
+    const gate = SUITES.filter(({ tier }) => tier !== "long");
+    const files = gate.filter((one) => !one.node && !one.repeatsAsRoot).flatMap(listSuiteFiles);
     expect(files.filter((file, at) => files.indexOf(file) !== at)).to.deep.equal([]);
   });
 

@@ -5,6 +5,7 @@ import { succeeds } from "./capabilities.ts";
 import { listJobs } from "./jobs.ts";
 import type { SkippedTest, TestId } from "./retry.ts";
 import type { JobOutcome } from "./run-job.ts";
+import { listSuiteFiles } from "./select.ts";
 
 export interface AllowedSkip {
   readonly file: string;
@@ -103,11 +104,20 @@ export const LISTED_SKIPS = [...ALWAYS, ...WITHOUT_MICROMAMBA, ...WITH_CGROUP_V2
 export function listAllowedSkips(): readonly AllowedSkip[] {
   return [
     ...ALWAYS,
+    ...(process.getuid?.() === 0 ? [] : listRootSkips()),
     ...(succeeds("micromamba", "--version")
       ? []
       : [...WITHOUT_MICROMAMBA, ...listOtherNodeSkips()]),
     ...(existsSync("/sys/fs/cgroup/cgroup.controllers") ? WITH_CGROUP_V2 : []),
   ];
+}
+
+/** A run as root repeats these files, and may skip nothing in them. */
+function listRootSkips(): readonly AllowedSkip[] {
+  return SUITES.filter(({ repeatsAsRoot }) => repeatsAsRoot).flatMap((suite) => {
+    const reason = `the suite "${suite.name}" repeats it`;
+    return listSuiteFiles(suite).map((file) => ({ file, title: "", reason }));
+  });
 }
 
 function listOtherNodeSkips(): readonly AllowedSkip[] {

@@ -1,7 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { removeTree } from "@skein/common/system/fs/remove-tree";
 import { needLinux } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
 import { unpackLayer } from "./unpack-layer.ts";
@@ -13,7 +14,8 @@ describe("an image's user files", () => {
     directory = mkdtempSync(join(tmpdir(), "skein-user-files-"));
     needLinux(this); // Layers are unpacked with GNU tar.
   });
-  after(() => rmSync(directory, { recursive: true }));
+  // For a user with subordinate ids, the unpacked layers belong to one of those ids.
+  after(() => removeTree(directory));
 
   /** Unpacks a layer whose /etc has these files. Each file holds the layer's name. */
   async function layer(name: string, ...files: readonly string[]): Promise<string> {
