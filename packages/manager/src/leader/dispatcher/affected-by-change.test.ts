@@ -58,14 +58,12 @@ describe("a change of the store", () => {
   it("rebuilds the routes if they read its table, without a rule for that table", () => {
     const cluster = new SmallCluster();
     const listRows = (view: ClusterView) =>
-      view.configs
-        .list()
-        .map(({ id, spec }) => ({
-          serviceId: serviceId(id),
-          name: spec.name,
-          ports: [],
-          backends: [],
-        }));
+      view.configs.list().map(({ id, spec }) => ({
+        serviceId: serviceId(id),
+        name: spec.name,
+        ports: [],
+        backends: [],
+      }));
     const flush = follow(cluster, { ...routeTable, listRows });
     const created = createConfig("page");
     cluster.apply(created);
