@@ -80,7 +80,7 @@ describe("the store's history, redacted and replayed", () => {
     const stack = () => store.view.stacks.list()[0];
     const change = (command: object) =>
       run({ stackId: "k1", version: stack()?.version ?? 0, steps: [], ...command } as never);
-    const revision = { note: "a user's note", compose: "{}", files: [] };
+    const revision = { note: "returned to 1, except a user's note", compose: "{}", files: [] };
     const changes = [{ name: "web", returns: true }];
     const deploy = { kind: "write-stack", name: "shop", revision, changes };
     for (const command of [deploy, { kind: "end-release" }, deploy]) change(command);

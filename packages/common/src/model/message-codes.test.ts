@@ -35,6 +35,19 @@ const RELEASED: Record<StoredCode, readonly string[]> = {
   silent: ["silent for 3 s"],
   stopped: ["worker was stopped"],
   "node-shut-down": ["node shut down"],
+  "missed-deadline": ["at the update's deadline: not in rotation"],
+  unhealthy: [
+    "unhealthy: 3 checks failed in a row: no\nanswer",
+    ...["unhealthy: 3 checks failed in a row: ", "no\nanswer"],
+  ],
+  "machine-lost": ["task: non-zero exit (137): its machine went off"],
+  "restarted-locally": ["restarted by its node without a leader after exit code 1"],
+  "stopped-locally": ["its local node was stopped"],
+  "keeps-exiting": ["its worker keeps exiting: no space left on device"],
+  "manual-rollback": ["rolled back to 3"],
+  "partial-rollback": ["returned to 1, except shop_db, shop_web"],
+  "went-forward": ["went forward to 2"],
+  "stays-removed": ["it was removed by hand during the deployment"],
 };
 
 describe("message codes", () => {
@@ -51,6 +64,13 @@ describe("message codes", () => {
     expect(hasMessageCode({ code: "no-leader", message: "reworded" }, "no-leader")).to.equal(true);
     const quoted = { code: "start-failed", message: "task: non-zero exit (1)" };
     expect(hasMessageCode(quoted, "non-zero-exit")).to.equal(false);
+  });
+
+  it("takes the output of a health check for no other text", () => {
+    for (const [code, [text]] of Object.entries(RELEASED)) {
+      const message = `unhealthy: 3 checks failed in a row: ${text}`;
+      expect(hasMessageCode({ message }, code as StoredCode), code).to.equal(code === "unhealthy");
+    }
   });
 
   it("finds the ports of a warning without a code", () => {

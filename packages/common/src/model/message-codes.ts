@@ -1,14 +1,17 @@
 /**
  * Codes for the messages that programs act on. A producer sends the code beside its message, and a
- * consumer decides by the code. What releases up to 0.2.0 stored has only the text, so this file is
- * the one place that recognizes a text.
+ * consumer decides by the code, or by another field. What older releases stored or send may have
+ * only the text, so this file is the one place that recognizes a text. `npm run tidy` checks that.
  */
 
-/** The stored texts that may lack a code. A new code needs no pattern. */
+/** The texts that may lack their code or field. A new code needs no pattern. */
 const PATTERNS = {
   // The message of an update that a task has stopped.
   "failed-task": / of task ([\w-]+)/,
+  // The reason why an update failed.
+  "missed-deadline": /^at the update's deadline: /,
   // Task errors.
+  unhealthy: /^(unhealthy: \d+ checks failed in a row: )(.*)/s,
   "missing-file": / is not on \S+: no such file/,
   "missing-program": / is not on \S+: no such program in PATH/,
   "missing-directory": /: no such directory;/,
@@ -18,6 +21,11 @@ const PATTERNS = {
   "non-zero-exit": /^task: non-zero exit/,
   "out-of-memory": /killed for lack of memory$/,
   "node-shut-down": /^node shut down$/,
+  "machine-lost": /^task: non-zero exit \(\d+\): its machine went off$/,
+  // A task's message.
+  "restarted-locally": /^restarted by its node without a leader/,
+  // A slot's reason.
+  "stopped-locally": /^its local node was stopped$/,
   // Task warnings.
   "not-listening": / yet$/,
   "partly-listening": / serves its other ports, but does not listen on (.*)/,
@@ -26,6 +34,13 @@ const PATTERNS = {
   // A node's status.
   stopped: /^worker was stopped$/,
   silent: /^silent for |: no answer$/,
+  "keeps-exiting": /^its worker keeps exiting: /,
+  // The note of a stack's revision.
+  "manual-rollback": /^rolled back to \d+$/,
+  "partial-rollback": /^returned to \d+, except /,
+  "went-forward": /^went forward to \d+$/,
+  // The reason why a rollback left a service as it was.
+  "stays-removed": /^it was removed(?:, and | by hand during )/,
 } as const;
 
 type StoredCode = keyof typeof PATTERNS;
@@ -65,6 +80,8 @@ export interface CodedMessage {
 /** True if the message has this code. Its text counts only if it came without a code. */
 export function hasMessageCode({ code, message = "" }: CodedMessage, wanted: MessageCode): boolean {
   if (code !== undefined) return code === wanted;
+  // The rest of this error is a program's output, which may resemble any other text.
+  if (PATTERNS.unhealthy.test(message)) return wanted === "unhealthy";
   const patterns: Partial<Record<MessageCode, RegExp>> = PATTERNS;
   return patterns[wanted]?.test(message) === true;
 }

@@ -127,6 +127,10 @@ export function isNodeUnresponsive({ state, cause, message }: Node["status"]): b
   return hasMessageCode({ code: cause, message }, "silent");
 }
 
+export function isWorkerExiting({ keepsExiting, message }: Node["status"]): boolean {
+  return keepsExiting ?? hasMessageCode({ message }, "keeps-exiting");
+}
+
 /** Present on managers only; the Raft member's address. */
 export const managerStatusSchema = v.object({ raftId: shortText, address: shortText });
 

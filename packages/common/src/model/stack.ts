@@ -5,6 +5,7 @@
 import * as v from "valibot";
 import type { StackId } from "../ids.ts";
 import { count, type Decoded, flag, id, SHORT_TEXT_MAX, shortText, text } from "../schema.ts";
+import { hasMessageCode } from "./message-codes.ts";
 import { serviceSpecSchema } from "./service.ts";
 import { siteBaselineSchema, siteReportSchema, siteResultSchema } from "./site.ts";
 import { requestTallySchema } from "./trial.ts";
@@ -179,6 +180,25 @@ export function isGoodRevision({ abandoned, outcome }: StackRevision): boolean {
 /** The revision that a rollback or an automatic rollback goes to. */
 export function findRollbackTarget(revisions: readonly StackRevision[]): StackRevision | undefined {
   return revisions.slice(0, -1).findLast(isGoodRevision);
+}
+
+/**
+ * The note may be a user's. It counts only in a revision without `started`, which came with the
+ * same command version as `rolledBackTo`.
+ */
+export function isManualRollback({ rolledBackTo, started, note }: StackRevision): boolean {
+  if (rolledBackTo !== undefined) return true;
+  return started === undefined && hasMessageCode({ message: note }, "manual-rollback");
+}
+
+/** Before command version 18, an automatic rollback only copied the good revision. */
+export function isPartialRollback({ outcome, note }: StackRevision): boolean {
+  return outcome === "returned" && hasMessageCode({ message: note }, "partial-rollback");
+}
+
+/** True if the service was gone before the rollback, which did not create it again. */
+export function staysRemoved({ reason }: UndoRow): boolean {
+  return hasMessageCode({ message: reason }, "stays-removed");
 }
 
 /** "returned to 1, except shop_web" */

@@ -151,8 +151,8 @@ export const OOM_KILLED_SUFFIX = "killed for lack of memory";
 /** The error suffix of a task that ran when its machine lost power or crashed. */
 export const MACHINE_LOST_SUFFIX = "its machine went off";
 
-export function isLostWithMachine({ machineLost, error = "" }: TaskStatus): boolean {
-  return machineLost ?? error.endsWith(MACHINE_LOST_SUFFIX);
+export function isLostWithMachine({ machineLost, error }: TaskStatus): boolean {
+  return machineLost ?? hasMessageCode({ message: error }, "machine-lost");
 }
 
 /** The error prefix of a task whose container could not start, as in Swarm. */
@@ -162,7 +162,7 @@ export const START_FAILED_PREFIX = "starting container failed: ";
 export const LOCAL_RESTART_PREFIX = "restarted by its node without a leader";
 
 export function isRestartedLocally({ restartedLocally, message }: TaskStatus): boolean {
-  return restartedLocally ?? message.startsWith(LOCAL_RESTART_PREFIX);
+  return restartedLocally ?? hasMessageCode({ message }, "restarted-locally");
 }
 
 /** The suffix of a warning that waiting may cure. A stored one may have no code. */

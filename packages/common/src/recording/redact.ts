@@ -6,6 +6,7 @@
  * field of free text that is neither hidden here nor known to be harmless. A text that the store
  * itself writes must stay readable, because a replay writes it again without the key.
  */
+import { hasMessageCode } from "../model/message-codes.ts";
 
 /** A keyed hash in hexadecimal digits. The key is never saved, so no password can be guessed. */
 export type KeyedDigest = (value: string | Uint8Array) => string;
@@ -40,8 +41,6 @@ export const REDACTED_MAP_FIELDS: ReadonlySet<string> = new Set([
 ]);
 /** These labels are settings that the machines read. */
 const SETTING = /^(skein|com\.docker\.stack)\./;
-/** The store's notes on a stack's revisions. Any other note may be a user's. */
-const ROLLBACK_NOTE = /^(returned|went forward) to \d+($|, except )/;
 
 export class Redactor {
   readonly #digest: KeyedDigest;
@@ -75,7 +74,10 @@ export class Redactor {
     if (isSchedulerText(value) || isStayedService(value)) return value;
     // The message of a warning becomes a task's `warning`, and must get the same digest.
     const isWarning = "kind" in value && value.kind === "warning";
+    // The store writes the note of an automatic rollback's revision, and so does a replay.
+    const hasOwnNote = "outcome" in value && value.outcome === "returned";
     const fields = Object.entries(value).map(([key, item]) => {
+      if (hasOwnNote && key === "note") return [key, item];
       const hidden = this.field(isWarning && key === "message" ? "warning" : key, item);
       return [key, hidden === item ? this.#copy(item) : hidden];
     });
@@ -115,7 +117,8 @@ export class Redactor {
 }
 
 function isHiddenText(key: string, text: string): boolean {
-  if (key === "note") return !ROLLBACK_NOTE.test(text);
+  // The store writes that note, and so does a replay. It has no room for a user's words.
+  if (key === "note") return !hasMessageCode({ message: text }, "went-forward");
   return REDACTED_TEXT_FIELDS.has(key);
 }
 

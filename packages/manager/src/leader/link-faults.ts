@@ -31,7 +31,6 @@ interface Fault {
 }
 
 const REPEATED = "its connection to the leader keeps closing: ";
-export const KEEPS_EXITING = "its worker keeps exiting: ";
 
 export class LinkFaultReporter {
   readonly #deps: Deps;
@@ -68,7 +67,7 @@ export class LinkFaultReporter {
   /** The node must have no session. Its tasks may still run, as those of a silent node. */
   keepsExiting(nodeId: NodeId, reason: string): void {
     const status = this.#deps.view.nodes.get(nodeId)?.status;
-    const message = KEEPS_EXITING + reason.slice(0, 500);
+    const message = `its worker keeps exiting: ${reason.slice(0, 500)}`;
     if (status?.session === undefined || status.message === message) return;
     const { session, state, cause } = status;
     const kept = state === "down" && cause !== undefined ? cause : "silent";

@@ -12,6 +12,7 @@ import {
   listRevealingTexts,
   type TextMask,
 } from "@skein/common/mask-values";
+import { readMessageValues } from "@skein/common/model/message-codes";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import type { Task, TaskStatus } from "@skein/common/model/task";
 import type { Command } from "./command.ts";
@@ -24,8 +25,6 @@ export interface MaskDeps {
   readonly openSecret?: SecretDecryptor | undefined;
 }
 
-/** Skein's own words before the output of a health check. */
-const UNHEALTHY_PREFIX = /^unhealthy: \d+ checks failed in a row: /;
 /** A word or an address, as Skein's own sentences have them. */
 const PLAIN_TEXT = /^(?:[a-z]+|[\d.]+[.:]\d+)$/;
 /** The limit of the `shortText` schema. A mask can be longer than the piece that it replaces. */
@@ -84,8 +83,8 @@ function maskStatus(
   const { error, output } = status;
   const maskOutput = createTextMask(texts);
   const maskError = (text: string): string => {
-    const [prefix] = UNHEALTHY_PREFIX.exec(text) ?? [];
-    if (prefix !== undefined) return prefix + maskOutput(text.slice(prefix.length));
+    const [prefix, checkOutput = ""] = readMessageValues(text, "unhealthy");
+    if (prefix !== undefined) return prefix + maskOutput(checkOutput);
     return createTextMask(withoutOwnWords(view, task, texts, text))(text);
   };
   return {

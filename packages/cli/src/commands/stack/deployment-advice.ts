@@ -2,6 +2,7 @@
 import type { ApiService } from "@skein/common/api/objects";
 import type { SiteResult } from "@skein/common/model/site";
 import type { DeploymentFailure, UndoRow } from "@skein/common/model/stack";
+import { staysRemoved } from "@skein/common/model/stack";
 import type { RequestTally } from "@skein/common/model/trial";
 import { compareNames } from "../../output/order.ts";
 import { getServiceName } from "../shared/requests.ts";
@@ -91,7 +92,7 @@ function describeRow(row: UndoRow): string {
   if (action === "removed") return "was new, and is removed";
   if (action === "returned")
     return `${row.isJob ? "did not run, and " : ""}is back on its previous version`;
-  if (reason?.startsWith("it was removed")) return `stays removed: ${reason}`;
+  if (staysRemoved(row)) return `stays removed: ${reason}`;
   return `stays on the new version${reason ? `: ${reason}` : ""}`;
 }
 

@@ -12,6 +12,7 @@ import type {
   ApiUpdateStatus,
 } from "@skein/common/api/objects";
 import { formatWallTime, toNanoseconds } from "@skein/common/api/time";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import type { NetworkAddress } from "@skein/common/model/network";
 import type {
   HeldChange,
@@ -23,7 +24,6 @@ import type {
   UpdateStatus,
 } from "@skein/common/model/service";
 import { findFailedTask } from "@skein/common/model/service";
-import { MISSED_DEADLINE_PREFIX } from "../../leader/orchestrator/update-phase.ts";
 import { findPortAddresses } from "../../leader/scheduler/joined-ports.ts";
 import { hasIngressPort } from "../../store/ingress-address.ts";
 import type { ClusterView } from "../../store/view.ts";
@@ -155,7 +155,7 @@ function updateStatus(status: UpdateStatus, hasCodes = false): ApiUpdateStatus {
       ? {}
       : { CompletedAt: formatWallTime(status.completedAt) }),
     Message:
-      failed && (status.cause ?? status.reason?.startsWith(MISSED_DEADLINE_PREFIX))
+      failed && (status.cause ?? hasMessageCode({ message: status.reason }, "missed-deadline"))
         ? `${status.message}: ${status.reason}`
         : status.message,
     ...(FailedTask === undefined ? {} : { FailedTask }),

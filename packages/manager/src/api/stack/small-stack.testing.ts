@@ -34,6 +34,8 @@ export function shop(release: number, web: object = {}, condition = "none"): Ser
 }
 
 export class SmallStack extends SmallCluster {
+  /** The `--note` of each deployment. */
+  note = "";
   /** Stands in for the measurement before a deployment. */
   siteEntries: readonly SiteEntry[] = [];
   /** Those of the configs in the following files. */
@@ -49,8 +51,8 @@ export class SmallStack extends SmallCluster {
 
   deploy(services: Services, more: object = {}): StackDeployment {
     const compose = { services, ...more } as YamlTree;
-    const { siteEntries } = this;
-    return this.#write({ name: "s", compose, contents: this.contents, note: "", siteEntries });
+    const { siteEntries, note } = this;
+    return this.#write({ name: "s", compose, contents: this.contents, note, siteEntries });
   }
   rollBack(to?: number): StackDeployment {
     const request = buildRollbackRequest(must(this.view.stacks.list()[0], "stack"), to?.toString());

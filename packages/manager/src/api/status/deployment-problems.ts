@@ -9,6 +9,7 @@ import {
   isSupervised,
   STACK_LABEL,
   type Stack,
+  staysRemoved,
   type UndoRow,
 } from "@skein/common/model/stack";
 import type { ClusterView } from "../../store/view.ts";
@@ -45,10 +46,11 @@ function describeResult(stack: Stack, { undo = [], wentForward }: DeploymentFail
 }
 
 /** Only what a rollback of everything would not imply. */
-function describeRow({ service, action, reason, isJob, hasServed }: UndoRow): readonly string[] {
+function describeRow(row: UndoRow): readonly string[] {
+  const { service, action, reason, isJob, hasServed } = row;
   if (action === "ran" || (isJob && hasServed)) return [`${service} ran, which is not undone`];
   if (action !== "stayed") return [];
-  const state = reason?.startsWith("it was removed") ? "removed" : "on the new version";
+  const state = staysRemoved(row) ? "removed" : "on the new version";
   return [`${service} stays ${state}${reason ? ` (${reason})` : ""}`];
 }
 

@@ -12,14 +12,13 @@ import {
   RECORDS_CHECK,
   STALL_CHECK,
 } from "@skein/common/model/machine-fault";
-import { isLocalNode, type Node } from "@skein/common/model/node";
+import { isLocalNode, isWorkerExiting, type Node } from "@skein/common/model/node";
 import { classifyProblem, type ProblemKind } from "@skein/common/model/problem-kinds";
 import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
 import { withVolumeClaims } from "@skein/common/model/volume-claims";
 import { findWriteFault } from "@skein/common/model/write-fault";
 import type { StoreTime } from "@skein/common/time";
 import { findDomainProblems } from "../../acme/problems.ts";
-import { KEEPS_EXITING } from "../../leader/link-faults.ts";
 import type { ManagerLog, RaftMemberInfo, ReplicationStatus } from "../../replication/status.ts";
 import { nodeName } from "../../store/node-name.ts";
 import { findOutages, type Outage } from "../../store/outage.ts";
@@ -270,10 +269,9 @@ function nodeProblems(node: Node, { view, raft }: ClusterProblemInput): readonly
     return [{ ...aboutNode("node-down", node), problem, remedy }];
   }
   const why = node.status.message === "" ? "" : `: ${node.status.message}`;
-  const first =
-    (node.status.keepsExiting ?? node.status.message.startsWith(KEEPS_EXITING))
-      ? { remedy: `run skein status on ${name}` }
-      : suggestStart(view, [node]);
+  const first = isWorkerExiting(node.status)
+    ? { remedy: `run skein status on ${name}` }
+    : suggestStart(view, [node]);
   return [
     {
       ...aboutNode("node-down", node),

@@ -6,9 +6,11 @@
 import { splitLabelList } from "@skein/common/model/labels/values";
 import {
   findRollbackTarget,
+  isPartialRollback,
   type Stack,
   type StackFileRow,
   type StackRevision,
+  staysRemoved,
   type UndoRow,
 } from "@skein/common/model/stack";
 import type { StackService } from "@skein/compose/service";
@@ -42,7 +44,7 @@ export function findRestorable({
     const { undo = [], wentForward } = source.failure ?? {};
     const results = undo.map((row) => ({ ...row, revisions: revisions.slice(0, at + 1) }));
     target = withKeptVersions(name, target, results);
-    if (wentForward || isPartial(source))
+    if (wentForward || isPartialRollback(source))
       target = { ...target, compose: source.compose, files: source.files };
   }
   return target;
@@ -52,12 +54,7 @@ export function findRestorable({
 function isUnrecorded(revision: StackRevision, good: StackRevision): boolean {
   const isItsFailure = good.outcome === "returned" && revision.number === good.number - 1;
   if (!isItsFailure) return revision.number > good.number;
-  return revision.failure?.wentForward === true || !isPartial(good);
-}
-
-/** Before command version 18, an automatic rollback only copied the good revision. */
-function isPartial({ outcome, note }: StackRevision): boolean {
-  return outcome === "returned" && note.includes(", except ");
+  return revision.failure?.wentForward === true || !isPartialRollback(good);
 }
 
 export function withKeptVersions(
@@ -85,12 +82,13 @@ class FileBuilder {
   }
 
   /** Takes the service with all that it refers to, or its absence. */
-  keep({ service: name, reason, revisions }: ServiceHistory): void {
+  keep(history: ServiceHistory): void {
+    const { service: name, revisions } = history;
     const key = name.slice(this.#prefix.length);
     // Later files may have dropped a service that still runs.
     const source = revisions.findLast(
       ({ compose, outcome }) =>
-        reason?.startsWith("it was removed") ||
+        staysRemoved(history) ||
         (outcome !== "returned" && key in mapAt(JSON.parse(compose), "services")),
     );
     if (source === undefined) return;

@@ -22,7 +22,7 @@ import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
 import type { ControllerContext, ControllerDecision } from "../../store/decision.ts";
 import { batchCommands } from "../../store/in-batches.ts";
 import { findReplacementHoldDeadline } from "../../store/outage.ts";
-import { isStoppedLocally, LOCAL_STOP_REASON } from "../scheduler/local-stop.ts";
+import { isStoppedLocally } from "../scheduler/local-stop.ts";
 import { findPreOutageTask } from "./fallback.ts";
 import type { FillSlotItem, SetDesiredStateItem } from "./fill-item.ts";
 import { buildFillSlotItem, buildShutdownItems, waitForPredecessors } from "./fill-item.ts";
@@ -102,7 +102,7 @@ function planSuccessor(
     failures: retry?.failures ?? 0,
     reason,
     ...(isStoppedLocally(view, task) && {
-      reason: LOCAL_STOP_REASON,
+      reason: "its local node was stopped",
       stoppedLocally: true as const,
     }),
     ...(task && keepsOldVersion(view, service, task) && { keepsVersion: true as const }),

@@ -50,7 +50,7 @@ function decideService({ view, now }: ControllerContext, service: Service): Cont
     for (const other of state.others()) {
       if (!isTaskWanted(other) || other.fallback === true) continue;
       const end = decideEnd(view, service, state, other);
-      if (end === "not yet known") continue;
+      if (end === "unknown") continue;
       if (end !== "now" && end > now) again = earlierDeadline(again, end);
       else items.push(...buildShutdownItems(other, stopReason(service, other, task)));
     }
@@ -65,20 +65,20 @@ function decideEnd(
   service: Service,
   { slot, task, others }: SlotState,
   other: Task,
-): StoreTime | "now" | "not yet known" {
+): StoreTime | "now" | "unknown" {
   if (other.status.state !== "running") return "now";
 
   if (isStartFirst(service, other, task)) {
-    if (!canReplacePredecessor(view, task)) return "not yet known";
+    if (!canReplacePredecessor(view, task)) return "unknown";
     // The task of a trial that this one has replaced is no version to compare with or return to.
     const isBetweenVersions =
       isOnTrial(service, task) && others().some((row) => isOlder(row, other));
     if (isBetweenVersions) return "now";
     const isComparedInTrial = isTrialOpen(service.trial) && !isOnDrained(view, other);
-    if (isComparedInTrial) return "not yet known";
+    if (isComparedInTrial) return "unknown";
   }
 
-  if (hasTraffic(view, service, other)) return "not yet known";
+  if (hasTraffic(view, service, other)) return "unknown";
   return staysUntil(view, service, { slot, task, other }) ?? "now";
 }
 

@@ -204,9 +204,6 @@ export function listensOnWrongAddress(view: ClusterView, service: Service, task:
   return hasWarningCode(task.status, "wrong-address") && !isOpeningOldPorts(view, service, task);
 }
 
-/** Before command version 16, only this start of its reason shows the cause `deadline`. */
-export const MISSED_DEADLINE_PREFIX = "at the update's deadline: ";
-
 /** Completes "update paused". */
 export function describeFailedTask({ failedTask, cause }: Partial<UpdateStatus>): string {
   return cause === "successor"
@@ -222,6 +219,6 @@ export function explainUpdateFailure(task: Task): Pick<UpdateStatus, "reason" | 
   if (isTerminal(state) || isUnhealthy(task)) return { reason: error ?? state };
 
   const obstacle = error ?? (state === "running" ? (warning ?? "not in rotation") : state);
-  const reason = `${MISSED_DEADLINE_PREFIX}${obstacle}${output ? ` (${output})` : ""}`;
+  const reason = `at the update's deadline: ${obstacle}${output ? ` (${output})` : ""}`;
   return { reason: reason.slice(0, SHORT_TEXT_MAX), cause: "deadline" };
 }

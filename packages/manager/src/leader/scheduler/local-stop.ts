@@ -5,14 +5,13 @@
  * The leader decides this, because it may be a joined manager that outlives the local nodes. Only
  * the slot records it, until its next replacement. There is nothing to undo.
  */
+
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { isLocalNode } from "@skein/common/model/node";
 import { slotKey, type Task } from "@skein/common/model/task";
 import type { ClusterView } from "../../store/view.ts";
 import { listOwnCopies } from "../../store/volumes/copies.ts";
 import type { MachineNeed } from "./machine-needs.ts";
-
-/** Below command version 16, a slot has only this text. */
-export const LOCAL_STOP_REASON = "its local node was stopped";
 
 /** If no leader heard of the stop, the node reports later that it has shut a wanted task down. */
 export function isStoppedLocally(view: ClusterView, task: Task | undefined): boolean {
@@ -25,7 +24,7 @@ export function isStoppedLocally(view: ClusterView, task: Task | undefined): boo
 /** Removing all local nodes ends the wait, for example after `skein down --purge`. */
 export function awaitsLocalNode(view: ClusterView, { serviceId, slot, nodeId }: Task): boolean {
   const { stoppedLocally, reason } = view.slots.get(slotKey(serviceId, slot)) ?? {};
-  const isStopped = stoppedLocally ?? reason === LOCAL_STOP_REASON;
+  const isStopped = stoppedLocally ?? hasMessageCode({ message: reason }, "stopped-locally");
   return isStopped && nodeId === undefined && view.nodes.list().some(isLocalNode);
 }
 

@@ -78,6 +78,16 @@ describe("the migrations that a snapshot lacks", () => {
     );
   });
 
+  for (const note of ["rolled back the discount column", "rolled back to 1"]) {
+    it(`include one whose deployment has the note "${note}"`, () => {
+      const shop = saved();
+      shop.note = note;
+      expect(shop.release(2).release(3).release(4).summarize()).to.equal(
+        "migrate 2 ran; migrate 3 ran; migrate 4 ran; again migrate; to 1",
+      );
+    });
+  }
+
   it("include one that is running, unless it began on the restored data", () => {
     const shop = saved().release(2, "running");
     expect(shop.summarize()).to.equal("migrate 2 running; again migrate; to 1");

@@ -3,7 +3,7 @@
  * before that. Earlier runs are inferred from the revisions of its stack.
  */
 import type { Service } from "@skein/common/model/service";
-import type { Stack, StackRevision } from "@skein/common/model/stack";
+import { isManualRollback, type Stack, type StackRevision } from "@skein/common/model/stack";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { ClusterView } from "../../../store/view.ts";
@@ -77,8 +77,7 @@ function inferRun(service: Service | undefined, version: Version): Run | undefin
   if (latestAt !== undefined && latestAt <= startedAt) return undefined;
 
   // A rollback does not run a migration.
-  if (revision?.outcome === "returned" || revision?.note.startsWith("rolled back"))
-    return undefined;
+  if (revision && (revision.outcome === "returned" || isManualRollback(revision))) return undefined;
 
   const state = revision?.outcome === "succeeded" ? "complete" : "unrecorded";
   return { state, startedAt, endedBy: Math.min(to, startedAt + UNRECORDED_RUN_MS_MAX) };
