@@ -354,6 +354,22 @@ describe("ingress with HTTP", function () {
     socket.destroy();
   });
 
+  it("answers 502 if a task switches to HTTP/2, or switches without an offer", async () => {
+    const backend = await task(0, (socket) => {
+      socket.once("data", () => socket.write(`${SWITCH.replace("websocket", "h2c")}\r\n`));
+    });
+    const at = await publish([backend], { protocol: "http" });
+    for (const [offer, cause] of [
+      ["websocket", "to another version of HTTP"],
+      ["h2c", "protocols without an offer"],
+    ]) {
+      const head = `${POST}Connection: upgrade, close\r\nUpgrade: ${offer}\r\n\r\n`;
+      expect((await raw(at, head)).text)
+        .to.match(/^HTTP\/1\.1 502 /)
+        .and.include(`the task switched ${cause}`);
+    }
+  });
+
   it("keeps a client with its task by a cookie, until the task goes", async () => {
     const two = [await web(0, echo), await web(0, echo)];
     const at = await publish(two, { stickyCookie: "at", protocol: "http" });

@@ -27,7 +27,8 @@ export const REQUESTS = {
   post: toRequest("POST", "Content-Length: 0\r\n"),
   websocket: toUpgrade("WebSocket"),
   h2c: toUpgrade("h2c"),
-  either: toUpgrade("websocket, h2c"),
+  other: toUpgrade("echo"),
+  either: toUpgrade("websocket, echo"),
   tcp: "\0",
 };
 

@@ -99,11 +99,12 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
 
     it("sends only checked requests from the proxy address, unless it is off", async () => {
       await createSourceService(cluster);
-      const { get, post, websocket, h2c, either, tcp } = REQUESTS;
+      const { get, post, websocket, h2c, other, either, tcp } = REQUESTS;
       for (const machine of cluster.machines) {
         // In turns, so that each kind finds pooled connections of the other.
         for (const [checked, unchecked] of [
-          [get, h2c],
+          [get, other],
+          [h2c, other],
           [post, tcp],
           [websocket, either],
         ] as const) {

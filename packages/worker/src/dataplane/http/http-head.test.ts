@@ -66,6 +66,7 @@ describe("HTTP heads", () => {
     ],
     ["two spaces", "GET  / HTTP/1.1\r\nHost: a\r\n\r\n", 400],
     ["a tunnel", "CONNECT a:443 HTTP/1.1\r\nHost: a\r\n\r\n", 400],
+    ["a tunnel at a path", "CONNECT /a HTTP/1.1\r\nHost: a\r\n\r\n", 400],
     ["a fragment of a field", "GET / HTTP/1.1\r\nHost: a\r\nX\r\n\r\n", 400],
     ["a carriage return", "GET / HTTP/1.1\r\nHost: a\rb\r\n\r\n", 400],
     ["a long target", `GET /${"x".repeat(HTTP_HEAD_BYTES_MAX)} HTTP/1.1\r\nHost: a\r\n\r\n`, 414],

@@ -80,6 +80,8 @@ export function parseRequestHeadText(text: string): HeadParseResult<RequestHead>
   const method = line[1] ?? "";
   const target = line[2] ?? "";
   const minor = line[3] === "1" ? 1 : 0;
+  // A server may open a tunnel for any target, or read the body as the next request.
+  if (method === "CONNECT") return httpHeadError(400, "the method CONNECT is not supported");
   const fields = requestFields.read(text.slice(lineEnd + 2), text.length);
   if ("kind" in fields) return fields;
   if (fields.hosts.length > 1) return httpHeadError(400, "more than one Host header");

@@ -6,6 +6,7 @@ import type { ProxyAddress } from "../proxy-header.ts";
 import { isForwardingHeader } from "./http-fields.ts";
 import type { RequestHead, ResponseHead } from "./http-head.ts";
 import type { RequestOrigin } from "./real-client.ts";
+import { isUpgradeWithBody, wantsUpgrade } from "./upgrade.ts";
 
 export interface ForwardingInfo {
   readonly client: string;
@@ -33,7 +34,8 @@ export function formatUpstreamRequest(head: RequestHead, forwarding: ForwardingI
   const { forwarded } = fields;
   const text = `${method} ${target} HTTP/1.${minor}\r\nHost: ${host}\r\n${forwarded}${added}`;
   if (wantsUpgrade(head)) {
-    return `${text}Connection: Upgrade\r\nUpgrade: ${fields.upgrade ?? ""}\r\n\r\n`;
+    const options = isUpgradeWithBody(head) ? "Upgrade, close" : "Upgrade";
+    return `${text}Connection: ${options}\r\nUpgrade: ${fields.upgrade ?? ""}\r\n\r\n`;
   }
   return minor === 0 ? `${text}Connection: close\r\n\r\n` : `${text}\r\n`;
 }
@@ -57,19 +59,9 @@ export function formatClientResponse(
   return `${text}\r\n`;
 }
 
-/** An upgrade needs both an Upgrade field and `Connection: upgrade`. */
-export function wantsUpgrade({ fields, minor }: RequestHead): boolean {
-  return minor === 1 && fields.upgrade !== undefined && fields.connection.includes("upgrade");
-}
-
 /** `100-continue` is the only expectation, and HTTP/1.0 has none (RFC 9110, 10.1.1). */
 export function expectsContinue({ fields, minor }: RequestHead): boolean {
   return minor === 1 && fields.list.some(({ lower }) => lower === "expect");
-}
-
-/** True for an upgrade that may carry requests which the ingress does not read, as h2c does. */
-export function mayHideRequests(head: RequestHead): boolean {
-  return wantsUpgrade(head) && head.fields.upgrade?.toLowerCase() !== "websocket";
 }
 
 /** HTTP/1.0 connections are always closed: keeping one open would need a keep-alive header. */

@@ -27,14 +27,9 @@ export function replaceCredentials(head: RequestHead, user: string): RequestHead
   ]);
 }
 
-/**
- * A request for an open path of a service with protected ones. It names no user. Nor may it upgrade
- * to a protocol that carries HTTP requests, such as h2c: the gate would not see those.
- */
+/** A request for an open path of a service with protected ones. It names no user. */
 export function removeIdentity(head: RequestHead, hasPassword: boolean): RequestHead {
-  const { fields } = head;
-  const upgrade = /h2|http|tls/i.test(fields.upgrade ?? "") ? undefined : fields.upgrade;
-  return setRequestFields({ ...head, fields: { ...fields, upgrade } }, [
+  return setRequestFields(head, [
     { name: "X-Forwarded-User", value: "" },
     ...(hasPassword ? [{ name: "Authorization", value: "" }] : []),
   ]);

@@ -33,9 +33,7 @@ import {
   isIdempotent,
   isKeepAlive,
   isSafe,
-  mayHideRequests,
   type OwnResponse,
-  wantsUpgrade,
 } from "../../http/http-rewrite.ts";
 import {
   type HeaderChanges,
@@ -46,6 +44,7 @@ import { HTTP2_STREAM_WINDOW_BYTES } from "../../http/limits.ts";
 import { isMissingAsset } from "../../http/missing-asset.ts";
 import type { RequestOrigin } from "../../http/real-client.ts";
 import { ResponseHeadReader } from "../../http/response-heads.ts";
+import { findSwitchError, isUpgradeWithBody, mayHideRequests } from "../../http/upgrade.ts";
 import { encodeProxyHeader } from "../../proxy-header.ts";
 import { AdmissionTicket } from "../buffer-admission.ts";
 import type { ExchangeOwner } from "../ingress-context.ts";
@@ -314,6 +313,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   }
 
   #mayPool(): boolean {
+    if (isUpgradeWithBody(this.head)) return false;
     return this.head.minor === 1 && !this.#owner.context.options(this.service).proxyProtocol;
   }
 
@@ -372,7 +372,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   #handleHead(head: ResponseHead, rest: Buffer): void {
     const { conn } = this.#owner;
-    if (head.status === 101 && wantsUpgrade(this.head)) return this.#upgrade(head, rest);
+    if (head.status === 101) return this.#upgrade(head, rest);
     if (head.status < 200) {
       this.#reusable &&= !head.fields.connection.includes("close");
       if (this.head.minor === 1) conn.writeText(this.#headFor(head, undefined));
@@ -540,6 +540,8 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #upgrade(head: ResponseHead, early: Buffer): void {
     const upstream = this.#upstream;
     if (upstream === undefined) return;
+    const error = findSwitchError(this.head, head);
+    if (error !== undefined) return this.#failByTask(502, error);
     this.#acceptStatus(101);
     this.#upstream = undefined;
     this.#responseBody = new HttpBodyReader({ kind: "until-close" });
