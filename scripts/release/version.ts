@@ -53,7 +53,8 @@ function editReleaseTable(text: string, { released, current, next }: Versions): 
 }
 
 function beginUpgradeSteps(page: string, { released, current }: Versions): string {
-  return current === released ? addSection(page, `From ${released}`) : page;
+  if (current !== released) return page;
+  return page.replace(/^## From /m, `## From ${released}\n\n## From `);
 }
 
 function editTarballNames(text: string, { current, next }: Versions): string {
