@@ -21,9 +21,10 @@ import { runSeed } from "./world/run-seed.ts";
 const SEEDS = listSeeds({
   count: 3,
   variable: "SKEIN_SIM_SEEDS",
-  // A fallback of an older version crashes without a leader. It takes as long as six other seeds,
-  // and withdrawals/responder.test.ts has the same case.
-  regressions: IS_LONG ? [954781232] : [],
+  // In the first, a fallback of an older version crashes without a leader. In the second, an outage
+  // meets a replacement of a replacement. withdrawals/responder.test.ts and
+  // orchestrator/outage.test.ts have the same cases.
+  regressions: IS_LONG ? [954781232, 44988706] : [],
 });
 
 /** With this many seeds, every kind of fault occurs at least once. */

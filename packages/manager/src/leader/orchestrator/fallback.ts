@@ -126,8 +126,15 @@ export function findPreOutageTask(
 ): Task | undefined {
   const isHeld = ({ nodeId, status }: Task): boolean =>
     !isTerminal(status.state) && findReplacementHoldDeadline(view, nodeId, now) !== undefined;
-  if (task === undefined || !isHeld(task)) return undefined;
-  return others().find((other) => isFallbackTask(other) && isHeld(other));
+  if (task === undefined) return undefined;
+  const isUnplaced = task.nodeId === undefined;
+  if (!isUnplaced && !isHeld(task)) return undefined;
+  const [oldest, later] = others()
+    .filter((other) => isFallbackTask(other) && isHeld(other))
+    .toSorted((a, b) => a.generation - b.generation);
+  // A task without a node displaces nothing. But the replacement that it replaces would.
+  if (isUnplaced && later === undefined) return undefined;
+  return oldest;
 }
 
 function isBlocking(view: ClusterView, fallback: Task, replacement: Task | undefined): boolean {

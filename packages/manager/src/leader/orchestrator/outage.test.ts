@@ -124,6 +124,23 @@ describe("most nodes go silent at once", () => {
     });
   }
 
+  it("stops nothing when a replacement was replaced too, and its node returns first", () => {
+    const cluster = spread(4);
+    const before = ids(cluster);
+    // These nodes are already cut off, so none of them starts a replacement.
+    silence(cluster, "w1");
+    cluster.settle();
+    const second = wanted(cluster).find(({ id }) => !before.includes(id))?.nodeId ?? "";
+    const others = ["w2", "w3", "w4"].filter((name) => name !== second);
+    silence(cluster, second);
+    cluster.run(restartTasks);
+    silence(cluster, ...others);
+    cluster.settle();
+
+    for (const name of [second, "w1", ...others]) comeBack(cluster, name);
+    expect(ids(cluster)).to.deep.equal(before);
+  });
+
   it("replaces the tasks of a node that does not return with the others", () => {
     const cluster = spread(3);
     silence(cluster, "w1", "w2", "w3");
