@@ -185,6 +185,18 @@ describe("locked keys", () => {
     });
   }
 
+  it("bring back no store key that is deleted while the unlock key changes", () => {
+    for (let step = 0, isLast = false; !isLast; step += 1) {
+      const old = generateStoreKey();
+      writeStoreKey(directory, old);
+      const lock = () => expect(setAutolockKey(directory, second).ok).to.equal(true);
+      isLast = !interleave(lock, () => removeStoreKey(directory, old.id), step);
+      const names = readdirSync(directory).filter((name) => name.startsWith("store"));
+      expect(names, `step ${step}`).to.deep.equal([`store-${storeKey.id}.key`]);
+      setAutolockKey(directory, first);
+    }
+  });
+
   it("take no key from a directory that others may write to", () => {
     const [own = ""] = memory();
     chmodSync(own, 0o755);

@@ -13,9 +13,22 @@
  *       with the cluster's unlock key from just before or after the change.
  *   K3. Every file ends up with the unlock key of `node.key`. A change rewrites `node.key` first
  *       and lists the files afterwards, and a writer checks `node.key` after its write.
+ *   K4. A change brings back no deleted file. A deletion empties the file first, and a change looks
+ *       at the file that it has replaced.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
 import { fail, ok, type Result } from "../../result.ts";
@@ -68,6 +81,25 @@ export function writeKeyFile(directory: string, name: string, plain: string): vo
   else if (isLocked) throw new Error("the node is locked: its keys cannot be written");
 }
 
+/** Deletes a private file, also while the worker rewrites it (K4). */
+export function removeKeyFile(directory: string, name: string): void {
+  const path = join(directory, name);
+  unlessMissing(() => truncateSync(path));
+  rmSync(path, { force: true });
+}
+
+/** K4 */
+function rewriteKeyFile(path: string, content: string): void {
+  const replaced = unlessMissing(() => openSync(path, "r"));
+  if (replaced === undefined) return;
+  try {
+    replaceFile(path, content);
+    if (fstatSync(replaced).size === 0) rmSync(path, { force: true });
+  } finally {
+    closeSync(replaced);
+  }
+}
+
 /** Whether the node cannot be used until someone gives the unlock key. */
 export function isNodeLocked(directory: string): boolean {
   try {
@@ -116,7 +148,7 @@ export function setAutolockKey(
   for (let [file] = old; file !== undefined; [file] = listOld()) {
     const opened = decryptKeyFile(directory, file);
     if (!opened.ok) return opened;
-    replaceFile(join(directory, file.name), encryptWith(key, opened.value));
+    rewriteKeyFile(join(directory, file.name), encryptWith(key, opened.value));
   }
   if (unlockKey === undefined) forgetUnlockKey(directory);
   else remember(directory, [unlockKey]);
@@ -148,12 +180,16 @@ function readUnlockKeyId(directory: string): string | undefined {
   return parseLocked(readIfExists(join(directory, NODE_KEY)))?.key;
 }
 
-/** Other errors are thrown: a file that a change of the key skipped could never be opened. */
 function readIfExists(path: string): string {
+  return unlessMissing(() => readFileSync(path, "utf8")) ?? "";
+}
+
+/** Other errors are thrown: a file that a change of the key skipped could never be opened. */
+function unlessMissing<Value>(access: () => Value): Value | undefined {
   try {
-    return readFileSync(path, "utf8");
+    return access();
   } catch (error) {
-    if (Reflect.get(Object(error), "code") === "ENOENT") return "";
+    if (Reflect.get(Object(error), "code") === "ENOENT") return undefined;
     throw error;
   }
 }

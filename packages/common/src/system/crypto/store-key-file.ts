@@ -4,7 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { decryptKeyFile, writeKeyFile } from "./autolock.ts";
+import { decryptKeyFile, removeKeyFile, writeKeyFile } from "./autolock.ts";
 import { type StoreKey, storeKeyFromJson, storeKeyToJson } from "./store-key.ts";
 
 /** `store.key` is the name on nodes created before key rotation existed. */
@@ -22,7 +22,7 @@ export function writeStoreKey(directory: string, key: StoreKey): void {
 
 export function removeStoreKey(directory: string, id: string): void {
   for (const { name, key } of readKeyFiles(directory)) {
-    if (key.id === id) rmSync(join(directory, name), { force: true });
+    if (key.id === id) removeKeyFile(directory, name);
   }
 }
 
