@@ -28,5 +28,5 @@ export async function bundleJobs(jobs: readonly Job[]): Promise<Bundles> {
 export function listHooks({ suite }: Job): readonly string[] {
   const hasClusters = suite.realProcesses === true || suite.name === "chaos";
   const incidents = hasClusters ? ["test/support/offer-incidents.ts"] : [];
-  return ["test/support/property-seed.ts", ...incidents];
+  return ["test/support/property-seed.ts", "test/support/state-home.ts", ...incidents];
 }

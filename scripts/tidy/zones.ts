@@ -125,7 +125,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent eviction images builder bundles volume-jobs standalone api planes node main.ts",
   ),
   cli: words(
-    "limits.ts read-text.ts api output local server build stack registry import losses commands library library.ts dashboard replay root-command.ts command-modules.ts program.ts run-program.ts list-main.ts main.ts",
+    "limits.ts read-text.ts api output local server build stack registry import losses attempts commands library library.ts dashboard replay root-command.ts command-modules.ts program.ts run-program.ts list-main.ts main.ts",
   ),
   replay: words("*.ts"),
   dashboard: words(

@@ -68,7 +68,7 @@ describe("a change that takes something away", function () {
 
     const error = await stops(directory, "deploy -d --accept no-node");
     expect(error).to.include("variable TOKEN is unset or empty").and.not.include("sesame");
-    expect(error).to.include("add --accept empty-variable.\nNothing was deployed");
+    expect(error).to.include("add --accept empty-variable.");
     expect(await succeeds(directory, "deploy --plan")).to.include(
       "Without --accept empty-variable",
     );

@@ -80,6 +80,9 @@ describe("a command that waits for a rollout", function () {
     const { code, err } = await skein("service update --args crash undone");
     expect(err).to.match(/update rolled back due to .*exit \(1\)\).*\nThe previous version runs/s);
     expect(code).to.equal(1);
+    const again = await skein("service rollback undone");
+    expect(again.err).to.match(/already been rolled back\nTo go to the failed version \d+ anyway/);
+    expect([again.code, find("undone")?.spec.task.process.args]).to.deep.equal([1, ["run"]]);
   });
 
   it("fails if its held change or its job's run is replaced by a later deployment", async () => {
@@ -122,11 +125,6 @@ describe("a command that waits for a rollout", function () {
     expect(rollback.code).to.equal(0);
     const { out } = await skein("stack history app");
     expect(out).to.match(/automatic rollback\n2 .* failed \(app_worker\)\n1 .* succeeded\n/);
-    const refused = await deploy(
-      "app",
-      "web: {image: host, command: [run], deploy: {mode: global}}",
-    );
-    expect(refused.err).to.include("there is nothing to roll back");
   });
 
   it("follows its deployment through a restart by hand, but not through a rollback", async () => {

@@ -60,4 +60,15 @@ describe("a deployment with a trial", () => {
     expect(err).to.match(/on trial for 8 s\n.*the trial has ended: 0 of \d+ requests failed/s);
     expect(code).to.equal(0);
   });
+
+  it("is not rolled back after a refusal, but after a failed smoke test", async () => {
+    const rollback = () => shell.skein(["--host", cluster.host, "stack", "rollback", "shop"]);
+    expect((await deploy(4, "soon")).code).to.equal(1);
+    const stopped = await rollback();
+    expect(stopped.err).to.match(/run: skein --host \S+ stack rollback --to 3 shop\n$/);
+    expect([stopped.code, await visit()]).to.deep.equal([1, "3"]);
+
+    expect([(await deploy(5, "1ms")).code, await visit()]).to.deep.equal([0, "5"]);
+    expect([(await rollback()).code, await visit()]).to.deep.equal([0, "3"]);
+  });
 });

@@ -2,6 +2,7 @@
 
 import { errorMessage } from "@skein/common/error-message";
 import { type Command, CommanderError } from "commander";
+import type { Attempt } from "./attempts/attempt.ts";
 import { HELP_LAYOUT } from "./commands/help/groups.ts";
 import { findHint } from "./commands/help/guesses.ts";
 import { getCommandPath } from "./commands/shared/command.ts";
@@ -12,6 +13,18 @@ import { renderText } from "./output/terminal.ts";
 const FAILED = 1;
 const USAGE_ERROR = 2;
 const BUG = 70;
+
+/** The commands whose change a rollback undoes. */
+const CHANGED_KINDS = new Map<string, Attempt["kind"]>([
+  ["skein deploy", "stack"],
+  ["skein stack deploy", "stack"],
+  ["skein run", "service"],
+  ["skein update", "service"],
+  ["skein service update", "service"],
+  ["skein scale", "service"],
+  ["skein service scale", "service"],
+  ["skein restart", "service"],
+]);
 
 const args = process.argv.slice(2);
 let program: Command;
@@ -34,13 +47,25 @@ export async function runProgram(
     if (findCommand() === program && /(help|-h) (--all|all|-a)$/.test(args.join(" "))) {
       return program.configureHelp(HELP_LAYOUT).outputHelp();
     }
-    checkWorkingDirectory();
-    await program.parseAsync(args, { from: "user" });
+    await runCommand();
   } catch (error) {
     process.exitCode = report(await improveRemedy(error));
   } finally {
     process.off("beforeExit", unfinished);
   }
+}
+
+/** A command that deploys is recorded from here, so that no way to fail is left out. */
+async function runCommand(): Promise<void> {
+  const run = async (): Promise<void> => {
+    checkWorkingDirectory();
+    await program.parseAsync(args, { from: "user" });
+  };
+  const command = findCommand();
+  const kind = CHANGED_KINDS.get(getCommandPath(command));
+  if (kind === undefined) return run();
+  const { recordAttempt } = await import("./commands/shared/record-attempt.ts");
+  return recordAttempt({ command, kind, args }, run);
 }
 
 /** Fails early with a clear message if the working directory was deleted. */

@@ -97,7 +97,10 @@ describe("dashboard: the dialogs of a real cluster", function () {
     await press("Cancel");
     expect((await skein("service", "history", "api")).match(/^version/gm)).to.have.length(3);
 
-    const printed = await skein("rollback", "--detach", "api");
+    // On the machine of the failed update, the command would stop.
+    const env = { XDG_STATE_HOME: join(shell.home, "other-machine") };
+    const rollback = ["--state-dir", stateDir, "rollback", "--detach", "api"];
+    const { err: printed } = await shell.skein(rollback, { env });
     expect(warnings).to.include("was a rollback").and.include("failed when it was deployed");
     for (const line of warnings.split("\n")) expect(printed).to.include(line);
     await skein("rm", "api");

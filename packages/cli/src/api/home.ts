@@ -1,6 +1,7 @@
 /** Finds the home directory of the current user. */
+import { statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { isAbsolute } from "node:path";
+import { dirname, isAbsolute } from "node:path";
 
 /** `variable` is the value of HOME. */
 export function findHomeDirectory(variable: string | undefined): string | undefined {
@@ -12,4 +13,10 @@ export function findHomeDirectory(variable: string | undefined): string | undefi
     // The user id has no entry in the user database, as in many containers.
     return undefined;
   }
+}
+
+/** Looks at the nearest path that exists. With `sudo -E`, the home directory is another user's. */
+export function isOwnPath(path: string): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  return stats === undefined ? isOwnPath(dirname(path)) : stats.uid === process.getuid?.();
 }

@@ -7,7 +7,7 @@ import fs from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { SKEIN_VERSION } from "@skein/common/api/api-version";
 import { hashCacheKey } from "@skein/common/system/cache-key";
-import { findHomeDirectory } from "../api/home.ts";
+import { findHomeDirectory, isOwnPath } from "../api/home.ts";
 
 /** Less is quick to read and send, and leaves nothing in the cache. */
 export const CACHED_BYTES_MIN = 256 * 1024;
@@ -19,7 +19,7 @@ const CHECKSUM_LENGTH = 64;
 export function readStampRecord<T>(key: readonly unknown[]): T | undefined {
   try {
     const path = locateRecord(key);
-    if (path === undefined || !isOwn(path)) return undefined;
+    if (path === undefined || !isOwnPath(path)) return undefined;
     const bytes = fs.readFileSync(path);
     const json = bytes.subarray(CHECKSUM_LENGTH);
     const isIntact = bytes.toString("latin1", 0, CHECKSUM_LENGTH) === computeChecksum(json);
@@ -33,7 +33,7 @@ export function readStampRecord<T>(key: readonly unknown[]): T | undefined {
 export function writeStampRecord(key: readonly unknown[], record: unknown): void {
   try {
     const path = locateRecord(key);
-    if (path === undefined || !isOwn(dirname(path))) return;
+    if (path === undefined || !isOwnPath(dirname(path))) return;
     fs.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const json = JSON.stringify(record);
     fs.writeFileSync(path, computeChecksum(json) + json, { mode: 0o600 });
@@ -49,12 +49,6 @@ function locateRecord(key: readonly unknown[]): string | undefined {
   const home = findHomeDirectory(HOME);
   const base = isAbsolute(given) ? given : home && join(home, ".cache");
   return base && join(base, "skein", "stamps", hashCacheKey(SKEIN_VERSION, ...key));
-}
-
-/** Looks at the nearest path that exists. With `sudo -E`, the home directory is another user's. */
-function isOwn(path: string): boolean {
-  const stats = fs.statSync(path, { throwIfNoEntry: false });
-  return stats === undefined ? isOwn(dirname(path)) : stats.uid === process.getuid?.();
 }
 
 function computeChecksum(json: string | Buffer): string {

@@ -10,6 +10,7 @@ import { readTextFile } from "../../read-text.ts";
 import { DEFAULT_COMPOSE_FILES } from "../../stack/load.ts";
 import { derivePathName } from "../../stack/project-paths/decide.ts";
 import { deriveNameFromDirectory } from "../image/push-bundle.ts";
+import { noteName } from "../shared/record-attempt.ts";
 import { connectApi } from "../shared/requests.ts";
 import {
   CommandError,
@@ -91,6 +92,7 @@ export async function runProject(
   if (unknown.length > 0 || (flags.build ?? flags.bundle)) return rerun(given);
   const line = parseRunLine(given, operands, isLogged);
 
+  noteName(chooseName(directory, flags));
   const local = findLocalCluster(flags);
   const snapshots = local && findSnapshotDirectory(local.stateDir, local.file);
   const plan = planProjectRun(directory, line, flags, {

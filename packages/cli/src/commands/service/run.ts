@@ -18,6 +18,7 @@ import { ACCEPT_OPTION, checkLosses } from "../shared/accept-losses.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { confirm, isInteractive } from "../shared/confirm.ts";
 import { collectValues } from "../shared/flag-parsers.ts";
+import { noteAccepted, noteCluster, noteName } from "../shared/record-attempt.ts";
 import {
   callRoute,
   connectApi,
@@ -169,7 +170,9 @@ async function start(line: RunLine, flags: RunFlags): Promise<Started> {
     return createOrUpdate("host", line, withDefaultWorkdir(flags, line.command));
   const name = flags.name ?? deriveNameFromDirectory(directory);
   const what = flags.build ? `build ${name}` : `run ${line.command[0]} in a bundle`;
+  if (flags.build !== undefined) noteName(name);
   const api = await connectApi(flags, what);
+  await noteCluster(api);
   if (flags.build === undefined) {
     const original = flags.project?.directory;
     const bundle = { ...flags, name, directory, original, command: line.command };
@@ -206,12 +209,14 @@ function buildRunSpec(image: string, line: RunLine, flags: RunFlags): SpecJson {
 async function createOrUpdate(image: string, line: RunLine, flags: RunFlags): Promise<Started> {
   const what = `create service ${flags.name ?? ""}`.trimEnd();
   const api = await connectApi(flags, what);
+  await noteCluster(api);
   const spec = buildRunSpec(image, line, flags);
   (await resolveSecretConfigFlags(api, flags, what))(spec);
   const { labels, paths } = tieServiceBinds(spec);
   const body = { ...spec, Labels: labels };
   const created = await tryCallRoute(api, "POST /services/create", { body });
   if (created.ok) {
+    noteAccepted(flags.name ?? created.value.ID);
     printTiedBinds(flags.name ?? "The service", paths);
     created.value.Warnings?.forEach(printNotice);
     return { id: created.value.ID, version: 0, isFresh: true };
@@ -275,6 +280,7 @@ async function updateExisting(
   await checkLosses({ rerun: { before: current.Spec, after }, risks: plan.risks }, flags, what);
 
   const { warnings, ...written } = await updateSpec({ api, kind: "services", name, what, edit });
+  noteAccepted(name);
   printTiedBinds(
     name,
     tieServiceBinds({ ...after, Labels: Object(spec["Labels"]) }, current.Spec).paths,

@@ -11,7 +11,9 @@ import { tryCallRoute } from "../../api/typed-call.ts";
 import { type BundlePushOptions, pushBundle } from "../image/push-bundle.ts";
 import { addResolveImageFlags, prepareServiceImage } from "../image/resolve-image.ts";
 import { ACCEPT_OPTION, type AcceptFlags, checkLosses } from "../shared/accept-losses.ts";
+import { checkServiceRollback } from "../shared/check-rollback.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
+import { noteAccepted, noteCluster } from "../shared/record-attempt.ts";
 import { createPathBuilder, removeObjects } from "../shared/remove.ts";
 import {
   callApi,
@@ -213,6 +215,9 @@ async function create(
 async function update(name: string, flags: UpdateFlags): Promise<void> {
   const what = `${flags.rollback === true ? "roll back" : "update"} service ${name}`;
   const api = await connectApi(flags, what);
+  await noteCluster(api);
+  if (flags.rollback === true && flags.to === undefined)
+    await checkServiceRollback({ api, name, flags, what });
   const image = await pushServiceBundle(api, { name, flags, what });
   const headers =
     flags.image === undefined || flags.rollback === true
@@ -232,6 +237,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
         updateSpec({ ...request, query: { ...buildRollbackQuery(flags.to), ...more } }),
       )
     : updateSpec({ ...request, query: flags.ignoreMajority ? { "ignore-majority": "1" } : {} }));
+  noteAccepted(name);
   warnings.forEach(printNotice);
   await finishServiceCommand(flags, [written]);
 }
@@ -286,6 +292,7 @@ async function scale(
   });
   const all = `scale service ${wanted.map(({ name }) => name).join(", ")}`;
   const api = await connectApi(flags, all);
+  await noteCluster(api);
   const risks: ServiceRisk[] = [];
   for (const { name, replicas } of wanted)
     risks.push(...(await fetchScaleRisks(api, name, replicas)));
@@ -296,6 +303,7 @@ async function scale(
     const what = `scale service ${name}`;
     const edit = (service: ApiService) => applyUpdateFlags(service, { ...flags, replicas });
     const { warnings, ...service } = await updateSpec({ api, kind: "services", name, what, edit });
+    noteAccepted(name);
     warnings.forEach(printNotice);
     written.push(service);
   }

@@ -300,6 +300,12 @@ function chooseApi(options: GlobalFlags): Result<ApiTarget, string> {
   return settings === undefined ? found : ok({ kind: "installed", settings });
 }
 
+/** True if the API is a socket on this machine, so a connection is quick and asks for nothing. */
+export function isApiOnThisMachine(options: GlobalFlags): boolean {
+  const chosen = chooseApi(options);
+  return chosen.ok && chosen.value.kind !== "tcp" && chosen.value.kind !== "ssh";
+}
+
 /** It may be stopped, or its file may be damaged. */
 function hasLocalCluster(stateDir: string): boolean {
   return existsSync(clusterFilePath(stateDir)) || isClusterDirectory(stateDir);

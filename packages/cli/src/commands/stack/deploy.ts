@@ -14,8 +14,9 @@ import type { ResolvedStack } from "../../stack/resolve.ts";
 import { describeSource } from "../../stack/source.ts";
 import { buildImage } from "../image/build-image.ts";
 import { type AcceptFlags, checkLosses } from "../shared/accept-losses.ts";
+import { noteAccepted, noteCluster, noteName } from "../shared/record-attempt.ts";
 import { callRoute, connectApi, retryOnConflict, toCommandError } from "../shared/requests.ts";
-import { CommandError, printNotice } from "../shared/target.ts";
+import { printNotice } from "../shared/target.ts";
 import {
   checkAgainstStack,
   checkOverrideFile,
@@ -45,33 +46,18 @@ export type DeployFlags = FileFlags &
     readonly resolveImage?: ResolveImageMode;
   };
 
-/** A script that rolls back after every error would undo the deployment before a refused one. */
 export async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
-  const attempt = { mayBeAccepted: false };
-  try {
-    await sendAndWait(given, flags, attempt);
-  } catch (error) {
-    if (!(error instanceof CommandError) || attempt.mayBeAccepted || flags.plan) throw error;
-    throw new CommandError(
-      `${error.message}\nNothing was deployed, so there is nothing to roll back.`,
-    );
-  }
-}
-
-async function sendAndWait(
-  given: string | undefined,
-  flags: DeployFlags,
-  attempt: { mayBeAccepted: boolean },
-): Promise<void> {
   const stack = load(flags, `deploy stack ${given ?? ""}`.trim(), given);
   const { name } = stack;
   const what = `deploy stack ${name}`;
+  noteName(name);
   checkStackName(stack, what);
   const api = await connectApi(flags, what);
+  await noteCluster(api);
   checkOverrideFile(stack, flags, what);
   printSources(stack, flags);
   const { Now: started } = await callRoute(api, "GET /skein/v1/clock", what);
-  const session = { api, flags, what, attempt, started };
+  const session = { api, flags, what, started };
 
   // A build moves the tags of the stack's images, so this comes first.
   const source = describeSource(stack);
@@ -97,7 +83,6 @@ interface Session {
   readonly api: ApiClient;
   readonly flags: DeployFlags;
   readonly what: string;
-  readonly attempt: { mayBeAccepted: boolean };
   /** The cluster's clock when the command started. */
   readonly started: string;
 }
@@ -113,7 +98,7 @@ async function sendStack(
   session: Session,
   { stack, source, paths, images }: BuiltStack,
 ): Promise<DeployedStack> {
-  const { api, flags, what, attempt, started } = session;
+  const { api, flags, what, started } = session;
   const { name } = stack;
   const built = withBuiltImages(paths?.stack ?? stack, images);
   const mode = flags.resolveImage ?? "always";
@@ -137,9 +122,8 @@ async function sendStack(
     };
     const options = { id: name, query, headers, body };
     const result = await tryCallRoute(api, "POST /skein/v1/stacks/{id}", options);
-    attempt.mayBeAccepted ||= !isDry && (result.ok || !isRefusal(result.error));
-    if (result.ok) return result.value;
-    throw toCommandError(withLineNumbers(result.error, stack), what);
+    if (!result.ok) throw toCommandError(withLineNumbers(result.error, stack), what);
+    return result.value;
   };
   const checked = await send(true);
   await checkLosses({ risks: checked.Risks }, flags, what);
@@ -148,6 +132,10 @@ async function sendStack(
   let response = checked;
   if (paths) response = await deployWithPaths(session, paths, { send, checked, isPlan });
   else if (!isPlan) response = await send(false);
+  if (!isPlan) {
+    const isChange = await hasChanged(session, name, [checked, response]);
+    noteAccepted(name, isChange ? "changed" : "unchanged");
+  }
 
   for (const binds of tied) printNotice(describeTiedBinds(binds));
   const ignored = response.Ignored.map((row) => ({ path: row.Path, reason: row.Reason }));
@@ -156,9 +144,18 @@ async function sendStack(
   return response;
 }
 
-/** After a lost connection or a lost leader, the change may still have been written. */
-function isRefusal({ status, code }: ApiCallError): boolean {
-  return (status >= 400 && status < 500) || status === 501 || code === "version-conflict";
+/**
+ * The dry run counts too, because a request that was sent again finds its own change in place. A
+ * command that joins a running deployment stands for that deployment.
+ */
+async function hasChanged(
+  { api }: Session,
+  id: string,
+  responses: readonly DeployedStack[],
+): Promise<boolean> {
+  if (responses.some((response) => response["Changed"] !== false)) return true;
+  const stack = await tryCallRoute(api, "GET /skein/v1/stacks/{id}", { id });
+  return stack.ok && stack.value.Revisions.at(-1)?.Outcome === "deploying";
 }
 
 /** Adds file and line to the cluster's error, which names only a service and a key. */

@@ -14,6 +14,7 @@ import { formatOutcome } from "../../stack/outcome.ts";
 import { REGISTRY_AUTH_OPTION } from "../image/resolve-image.ts";
 import { printServiceTable } from "../service/table.ts";
 import { ACCEPT_OPTION } from "../shared/accept-losses.ts";
+import { checkStackRollback } from "../shared/check-rollback.ts";
 import { getCommandPath, type SkeinCommand } from "../shared/command.ts";
 import { collectValues, parseCountFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, retryOnConflict } from "../shared/requests.ts";
@@ -145,6 +146,7 @@ function addRollbackAndRemove(stack: SkeinCommand): void {
     .run(async (name: string, flags: DeployFlags & { readonly to?: number }) => {
       const what = `roll back stack ${name}`;
       const api = await connectApi(flags, what);
+      if (flags.to === undefined) await checkStackRollback({ api, name, flags, what });
       const query = {
         ...(flags.to !== undefined && { to: String(flags.to) }),
         ...(flags.replaceLabels && { "replace-labels": "1" }),
