@@ -157,7 +157,7 @@ const ONLY_LONG = [
   "test/production/vpn.test.ts", // test/production/boot.test.ts, and test/kernel/reach.test.ts
   "test/production/one-server.test.ts", // test/production/boot.test.ts, and test/released
   "test/released/basic-auth.test.ts", // service-http-labels.test.ts, and ingress-labels.test.ts
-  "test/released/floor-password.test.ts", // test/released/floor.test.ts
+  "test/released/floor-restrictions.test.ts", // test/released/floor.test.ts
   "test/released/floor-servers.test.ts", // floor.test.ts and stored-data.test.ts beside it
   "test/released/removed-switches.test.ts", // the file of that name in packages/common
   "test/released/standbys.test.ts", // test/released/stored-data.test.ts

@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@skein/common/assert";
-import { FEATURES } from "@skein/common/model/features";
 import { expect } from "chai";
 import { FakeCluster } from "../support/fake-cluster.ts";
 import { until } from "../support/wait.ts";
@@ -102,13 +101,5 @@ describe("an update that waits for a majority", function () {
     const idle = await skein("service update --ignore-majority db");
     expect(idle.err).to.include("No update of db waits for a majority");
     expect([changed.code, idle.code]).to.not.include(0);
-  });
-
-  it("has a remedy while older managers remain", async () => {
-    cluster = await FakeCluster.start(1, 2, FEATURES.ignoredMajority - 1);
-    await skein(CREATE);
-    loseWorker();
-    await skein("service update --detach --env-add V=2 db");
-    expect(await readRemedy()).to.equal("service update --update-parallelism 2 db");
   });
 });

@@ -90,13 +90,6 @@ describe("a volume's copies", () => {
     expect(await listPlaces()).to.deep.equal(["db.1 worker-1", "(restored) worker-1"]);
   });
 
-  it("are claimed by the label that the command line of 0.16.0 adds", async () => {
-    const labels = { ...SHOWN, "skein.volume.new": "(restored)" };
-    expect(await setLabels({ ...labels, zone: "a" })).to.have.nested.property("error.status", 400);
-    expect(await setLabels(labels)).to.include({ ok: true });
-    expect(await listPlaces()).to.deep.equal(["db.1 worker-1", "(restored) worker-1"]);
-  });
-
   it("outlast a tool that replaces all labels, with a warning", async () => {
     expect(JSON.stringify(await setLabels({ zone: "a" }))).to.contain("skein volume forget");
     expect((await fetchNode()).Spec.Labels).to.deep.equal({ ...SHOWN, zone: "a" });
@@ -107,6 +100,7 @@ describe("a volume's copies", () => {
     const responses = [
       await setLabels({ "skein.volume.data": "other.1" }),
       await setLabels({ ...SHOWN, "skein.volume.new": "db.1" }),
+      await setLabels({ ...SHOWN, "skein.volume.new": "(restored)" }),
       await setLabels({}, "Docker-Client/27.0.1 (linux)"),
     ];
     for (const response of responses) {

@@ -21,7 +21,7 @@ interface Totals {
   readonly waiting?: number;
 }
 
-function countAs017({ ok = 0, failed = 0, abandoned = 0, waiting = 0 }: Totals): object {
+function toCounters({ ok = 0, failed = 0, abandoned = 0, waiting = 0 }: Totals): object {
   return {
     requests: ok + failed + abandoned + waiting,
     failures: failed,
@@ -32,20 +32,15 @@ function countAs017({ ok = 0, failed = 0, abandoned = 0, waiting = 0 }: Totals):
   };
 }
 
-function countAs016({ ok = 0, failed = 0, waiting = 0 }: Totals): object {
-  return { requests: ok + failed + waiting, failures: failed, codes: { "2xx": ok } };
-}
-
 class Watch {
   readonly meter = new TrafficMeter();
   readonly rates: RequestRates[] = [];
-  count = countAs017;
 
   /** `nodes` is undefined if no manager responds. */
   read(second: number, nodes: Readonly<Record<string, Totals>> | undefined): void {
     const wall = 5_000_000 + second * 1000;
     const rows = Object.entries(nodes ?? {}).map(([id, totals]) => {
-      const services = [{ service: "solo", ...this.count(totals) }];
+      const services = [{ service: "solo", ...toCounters(totals) }];
       const tasks = [{ task: TASK, service: "solo", requests: totals.ok ?? 0 }];
       return { id, traffic: { wall, services, tasks } };
     });
@@ -101,14 +96,6 @@ describe("dashboard: figures while requests fail", () => {
     watch.read(0, everywhere({}));
     watch.read(1, everywhere({ ok: 1, abandoned: 2 }));
     expect(watch.show(1)).to.equal("9 req/s, 6 failed/s, 0 waiting");
-  });
-
-  it("adds up the failures of a node of 0.16.0, which cannot count waiting requests", () => {
-    const watch = new Watch();
-    watch.count = countAs016;
-    watch.read(0, everywhere({}));
-    watch.read(1, everywhere({ ok: 1, failed: 4 }));
-    expect(watch.show(1)).to.equal("15 req/s, 12 failed/s, waiting unknown");
   });
 
   it("adds up on both sides of the Traffic screen, in the Cluster screen's words", () => {

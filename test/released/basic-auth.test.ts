@@ -23,7 +23,6 @@ describe("restricted access with a worker of the last release", function () {
   let built: BuiltRelease | undefined;
   let manager: Machine;
   let worker: Machine;
-  let late: Machine | undefined;
   let scratch: string;
   let port: number;
 
@@ -47,7 +46,7 @@ describe("restricted access with a worker of the last release", function () {
   });
   after(async () => {
     if (built === undefined) return;
-    await Promise.all([manager.remove(), worker.remove(), late?.remove()]);
+    await Promise.all([manager.remove(), worker.remove()]);
     rmSync(scratch, { recursive: true });
     built.remove();
   });
@@ -120,26 +119,22 @@ describe("restricted access with a worker of the last release", function () {
     }
   });
 
-  it("gains no allow list while that worker remains", async () => {
-    expect(await skein(ALLOW)).to.include(`node ${worker.name} runs an earlier release`);
+  it("has an allow list on both nodes", async () => {
+    await skein(ALLOW);
+    for (const machine of [manager, worker]) await waitFor(machine, "/staff", "403");
   });
 
-  it("has an error page on the new node, and keeps its text on the old one", async () => {
+  it("has an error page on both nodes", async () => {
     writeFileSync(join(scratch, "page"), "<h1>Sorry</h1>");
     await skein("config create sorry", join(scratch, "page"));
     const labels = "--label skein.http.path=/empty --label skein.http.error-page=sorry";
     await skein(`run --name empty --replicas 0 ${labels} -p ${port}:3000 -- sleep 600`);
-    for (const [{ address }, body] of [
-      [manager, "<h1>Sorry</h1>"],
-      [worker, "503 Service Unavailable\n"],
-    ] as const) {
-      const response = await until(DEADLINE_MS, "the route", async () => {
-        const got = await fetch(`http://${address}:${port}/empty`, {
-          headers: { accept: "text/html" },
-        });
-        return got.status === 503 && got;
+    for (const { address } of [manager, worker]) {
+      await until(DEADLINE_MS, "the page", async () => {
+        const headers = { accept: "text/html" };
+        const response = await fetch(`http://${address}:${port}/empty`, { headers });
+        return (await response.text()) === "<h1>Sorry</h1>" && response.status === 503;
       });
-      expect(await response.text()).to.equal(body);
     }
   });
 
@@ -150,35 +145,9 @@ describe("restricted access with a worker of the last release", function () {
     await worker.start();
     await waitFor(worker, "/", "200 web");
     expect(await ask(worker, "/admin")).to.be.oneOf(["401", "503"]);
+    expect(await ask(worker, "/staff")).to.equal("403");
     await manager.start();
     await waitFor(worker, "/admin", "200 admin", "bob");
     expect(await ask(worker, "/admin")).to.equal("401");
-  });
-
-  it("has an allow list that a worker which joins later does not serve", async () => {
-    await skein(ALLOW);
-    for (const machine of [manager, worker]) await waitFor(machine, "/staff", "403");
-
-    late = new Machine(3);
-    late.root = built?.root ?? expect.fail("no release");
-    await late.start();
-    const tokens = await until(DEADLINE_MS, "tokens", () => manager.tokens());
-    expect((await late.join(manager, tokens.Worker)).status).to.equal(200);
-    await waitFor(late, "/admin", "200 admin", "bob");
-    expect([await ask(late, "/"), await ask(late, "/staff")]).to.deep.equal(["503", "503"]);
-  });
-
-  it("keeps that list on nodes that restart without a manager", async () => {
-    const machines = [worker, late ?? expect.fail("no late worker")];
-    await manager.stop();
-    for (const machine of machines) {
-      await machine.stopWorker();
-      machine.root = manager.root;
-      await machine.start();
-      const status = await until(DEADLINE_MS, "a response", () => ask(machine, "/staff"));
-      expect(status).to.be.oneOf(["403", "503"]);
-    }
-    await waitFor(worker, "/", "200 web");
-    expect(await ask(worker, "/staff")).to.equal("403");
   });
 });

@@ -10,7 +10,7 @@ import {
   buildRelease,
   needRelease,
   RELEASE_0_9,
-  RELEASE_0_15,
+  RELEASE_0_16,
 } from "../support/last-release.ts";
 import { Server } from "../support/server.ts";
 import { until } from "../support/wait.ts";
@@ -19,7 +19,7 @@ const DEADLINE_MS = 180_000;
 const CLI = "packages/cli/bin/skein";
 const CHECKOUT = findPackageRoot();
 const PORT = 8080;
-const OLD_RELEASES = { "0.15.0": RELEASE_0_15, "0.9.0": RELEASE_0_9 };
+const OLD_RELEASES = { "0.16.0": RELEASE_0_16, "0.9.0": RELEASE_0_9 };
 
 for (const [name, release] of Object.entries(OLD_RELEASES)) {
   describe(`three servers of ${name}`, function stopped() {

@@ -453,6 +453,6 @@ function description(hostname: string, address: string): NodeDescription {
     controlAddress: `${address}:7946`,
     dataAddress: `${address}:4789`,
     hostKey: "test",
-    namespaces: ["mounts", "allow-lists"],
+    namespaces: ["mounts"],
   };
 }

@@ -39,7 +39,7 @@ export const RELEASE_0_14: Release = {
   commit: "dac70de202340037370bf368683ba6ccad5068c2",
   commandVersion: 15,
 };
-export const RELEASE_0_15: Release = {
+const RELEASE_0_15: Release = {
   commit: "2ba40aeef66f7eb956d93f1afac966fef6b055f4",
   commandVersion: 16,
 };

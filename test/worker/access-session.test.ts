@@ -67,7 +67,6 @@ describe("a request for an access log", () => {
     ["its own log", "id1", { accessId: "id1" }, ["a", "(end)"]],
     ["nothing of a removed service with its name", "id0", { accessId: "id1" }, ["(end)"]],
     ["a log without an owner", undefined, { accessId: "id1" }, ["a", "(end)"]],
-    ["the log with its name, through a manager of 0.16.0", "id1", {}, ["a", "(end)"]],
   ] as const;
   for (const [name, owner, fields, expected] of owners) {
     it(`gives a service ${name}`, async () => {

@@ -422,8 +422,8 @@ describe("a worker", () => {
     it("answers a manager, and closes", () => {
       const { messages, end } = readLogs(world.leader);
       world.run(1000);
-      expect(messages).to.deep.equal([{ kind: "end" }]);
-      expect(end()).to.equal("end of the logs");
+      expect(messages).to.deep.equal([{ kind: "blocks", blocks: [] }, { kind: "end" }]);
+      expect(end(), "the manager closes the link").to.equal(undefined);
     });
 
     it("refuses another worker", () => {
@@ -446,7 +446,7 @@ function nothing(): void {}
 
 function readLogs(
   from: SimEndpoint,
-  request = encode({ taskIds: ["t9"], follow: false, stdout: true, stderr: true }),
+  request = encode({ taskIds: ["t9"], follow: false, stdout: true, stderr: true, blocks: true }),
 ): { readonly messages: LogResponse[]; readonly end: () => string | undefined } {
   const messages: LogResponse[] = [];
   let reason: string | undefined;

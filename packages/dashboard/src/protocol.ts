@@ -298,7 +298,7 @@ export interface RequestCounts {
   readonly requests: number;
   /** The part of `requests` that failed. */
   readonly failures: number;
-  /** How many have had no response for a second. Absent if a node is too old to count them. */
+  /** How many have had no response for a second. Absent for a single task. */
   readonly waiting?: number | undefined;
 }
 

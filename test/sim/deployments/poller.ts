@@ -57,7 +57,7 @@ export class SimPoller {
       const results = planBaselineProbes(view, STACK, entry)
         .map((order) => this.#probe(order))
         .map(({ result, afterMs }) => (afterMs < BASELINE_PROBE_MS_MAX ? result : UNKNOWN));
-      return addBaselineProbes(view, entry, results);
+      return addBaselineProbes(entry, results);
     });
   }
 

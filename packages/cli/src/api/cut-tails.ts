@@ -1,24 +1,22 @@
-/** Marks a tail that a node may have cut without a word. */
+/** Marks the tail of an access log that a node may have cut without a word. */
 import { formatLogGap } from "@skein/common/api/log-frame";
 import type { LogBlockBatch, TaskLogBlock } from "./log-blocks.ts";
 
-/** The longest tail of an access log, and of a task on a node of 0.16.0. */
+/** The longest tail of an access log. */
 export const CUT_TAIL_LINES = 100_000;
 
 const CAUSE =
-  "older lines may be missing, because --tail gets at most 100,000 lines of an access log, " +
-  "or from a node of 0.16.0";
+  "older lines may be missing, because --tail gets at most 100,000 lines of an access log";
 
-/** Such lines come one to a block, and without an offset. Call it before any filter. */
+/** Its lines come one to a block. Call it before any filter. */
 export async function* markCutTails(
   stream: AsyncIterable<LogBlockBatch>,
 ): AsyncGenerator<LogBlockBatch> {
   const counts = new Map<string, number>();
   const mark = (block: TaskLogBlock): readonly TaskLogBlock[] => {
-    if ((block.offset ?? block.notice ?? block.deletedTask) !== undefined) return [block];
-    const key = `${block.nodeId} ${block.taskId}`;
-    const count = (counts.get(key) ?? 0) + 1;
-    counts.set(key, count);
+    if (block.notice !== undefined) return [block];
+    const count = (counts.get(block.nodeId) ?? 0) + 1;
+    counts.set(block.nodeId, count);
     if (count !== CUT_TAIL_LINES) return [block];
     return [block, { ...block, stream: "stderr", notice: "lost", line: formatLogGap(CAUSE) }];
   };

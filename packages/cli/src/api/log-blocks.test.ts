@@ -59,18 +59,17 @@ describe("blocks of logs", () => {
     expect(error).to.match(/^too slow\nSimplify the pattern/);
   });
 
-  it("need no filter if they tell of missing output, also from an older node", async () => {
+  it("need no filter if they tell of missing output", async () => {
     const gap = "skein: incomplete log stream: about 5 bytes\n";
     const { blocks } = await read([
       frame(gap, { notice: "lost" }),
-      frame(gap),
       encodeLogBlockFrame({ kind: "incomplete", message: "a node is missing" }),
       frame(gap, { offset: 0 }),
     ]);
-    expect(blocks.map(needsFilter)).to.deep.equal([false, false, false, true]);
+    expect(blocks.map(needsFilter)).to.deep.equal([false, false, true]);
   });
 
-  it("get a notice where a node that sends single lines may have cut a tail", async () => {
+  it("get a notice where a node may have cut the tail of an access log", async () => {
     const block = { ...ORIGIN, line: Buffer.from("a\n") };
     const countNotices = async (count: number, each: TaskLogBlock) => {
       const batches = markCutTails(Readable.from([{ blocks: Array(count).fill(each) }]));
@@ -78,7 +77,7 @@ describe("blocks of logs", () => {
     };
     expect(await countNotices(CUT_TAIL_LINES, block)).to.equal(1);
     expect(await countNotices(CUT_TAIL_LINES - 1, block)).to.equal(0);
-    expect(await countNotices(CUT_TAIL_LINES, { ...block, offset: 0 })).to.equal(0);
+    expect(await countNotices(CUT_TAIL_LINES, { ...block, notice: "lost" })).to.equal(0);
   });
 
   it("give the ranges of their lines, and of what a filter left out", () => {

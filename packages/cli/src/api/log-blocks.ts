@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { decodeLogBlockFrame } from "@skein/common/api/log-block-frame";
 import { fail, type Result } from "@skein/common/result";
 import { countCoveredBytes, type LogBlock, splitLogBlock } from "@skein/common/wire/log-blocks";
-import { isUnmarkedNotice, readFrames, type TaskLogLine } from "./log-frames.ts";
+import { readFrames, type TaskLogLine } from "./log-frames.ts";
 
 /** The longest frame of blocks. A line in a manager's copy can be as long as that copy. */
 const BLOCK_FRAME_BYTES_MAX = 4 * 1024 * 1024;
@@ -49,8 +49,7 @@ function decodeBatch(payloads: readonly Buffer[]): LogBlockBatch & { readonly fa
     const { header, lines } = frame.value;
     if (header.kind === "failed") return { blocks, failure: withPatternRemedy(header.message) };
     if (header.kind === "watermark") watermark = header.time;
-    else if (header.kind === "block")
-      blocks.push(markNotice(Object.assign(header, { line: lines })));
+    else if (header.kind === "block") blocks.push(Object.assign(header, { line: lines }));
     else blocks.push(toLogBlock({ ...NO_ORIGIN, stream: "stdout", text: header.message }));
   }
   return { blocks, watermark };
@@ -60,12 +59,6 @@ const NO_ORIGIN = { time: "", taskId: "", nodeId: "" };
 
 export function withPatternRemedy(cause: string): string {
   return `${cause}\nSimplify the pattern. Nested repetition, such as (a+)+, is the usual cause.`;
-}
-
-function markNotice(block: TaskLogBlock): TaskLogBlock {
-  const { stream, offset, notice, line } = block;
-  if (stream !== "stderr" || offset !== undefined || notice !== undefined) return block;
-  return isUnmarkedNotice(asBuffer(line).toString()) ? { ...block, notice: "lost" } : block;
 }
 
 /** A line of Docker's format as a block. The manager's own report is a notice without a time. */

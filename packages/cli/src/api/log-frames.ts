@@ -33,12 +33,6 @@ export interface TaskLogLine {
 }
 
 const HEADER_BYTES = 8;
-/** Nodes and managers before 0.17.0 mark neither notices nor output, so only the text tells. */
-const UNMARKED_NOTICE = /^skein: (incomplete log stream: |\d+ bytes of this task's output were)/;
-
-export function isUnmarkedNotice(text: string): boolean {
-  return UNMARKED_NOTICE.test(text);
-}
 
 interface Frame {
   readonly isError: boolean;
@@ -118,8 +112,7 @@ export function parseLogLine(line: string, isError: boolean): TaskLogLine {
   );
   const deletedTask = ids.get(DELETED_TASK_ATTRIBUTE);
   const range = ids.get(LOG_RANGE_ATTRIBUTE)?.split("-").map(Number);
-  const isUnmarked = isError && range === undefined && isUnmarkedNotice(text);
-  const notice = ids.get(LOG_NOTICE_ATTRIBUTE) ?? (isUnmarked ? "lost" : undefined);
+  const notice = ids.get(LOG_NOTICE_ATTRIBUTE);
   return {
     stream: isError ? "stderr" : "stdout",
     time,

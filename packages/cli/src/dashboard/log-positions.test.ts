@@ -11,13 +11,12 @@ function line(number: number, ms: number, rest: Partial<TaskLogLine> = {}): Task
   const range = [number * 10, number * 10 + 10];
   return { ...origin, time: toTime(ms), range, text: `${number}`, ...rest };
 }
-const withoutRange = ({ range: _range, ...rest }: TaskLogLine): TaskLogLine => rest;
 
-/** Passes the lines of several requests through, each of which was interrupted. */
+/** Passes the lines of several requests through. */
 function read(requests: readonly (readonly TaskLogLine[])[], isAccessLog = false): string[] {
   const positions = new LogPositions(isAccessLog);
   return requests.flatMap((lines) => {
-    positions.restart(true);
+    positions.restart();
     const added = lines.flatMap((each) => positions.accept(each));
     return added.map(({ notice, text }) => (notice === undefined ? text : `(${notice})`));
   });
@@ -52,11 +51,6 @@ describe("positions in a log", () => {
     expect(read([[line(0, 1)], [line(5, 2), line(6, 2)]])).to.deep.equal(["0", "(lost)", "5", "6"]);
     const restarted = [line(0, 9000), line(1, 9000)];
     expect(read([[line(7, 1)], restarted])).to.deep.equal(["7", "(lost)", "0", "1"]);
-  });
-
-  it("go by time for a node that sends no offsets, and mark the interruption", () => {
-    const all = [line(0, 1), line(1, 2), line(2, 3)].map(withoutRange);
-    expect(read([all.slice(0, 2), all])).to.deep.equal(["0", "1", "(lost)", "2"]);
   });
 
   it("know identical requests of an access log, whose lines get a new time at each reading", () => {

@@ -28,16 +28,14 @@ export class LogPositions {
   readonly #notices = new Map<string, string>();
   /** The files in which the current request has reached new lines. */
   readonly #continued = new Set<string>();
-  #isInterrupted = false;
 
   constructor(isAccessLog: boolean) {
     this.#isAccessLog = isAccessLog;
   }
 
-  /** Call before each request. `isInterrupted`: the last one did not reach its end. */
-  restart(isInterrupted: boolean): void {
+  /** Call before each request. */
+  restart(): void {
     this.#continued.clear();
-    this.#isInterrupted = isInterrupted;
   }
 
   /** Where a request must begin to miss nothing. Undefined before the first line. */
@@ -78,20 +76,17 @@ export class LogPositions {
   #isKnown(line: TaskLogLine, last: TaskLogLine): boolean {
     const { time } = this.#isAccessLog ? withRequestTime(line) : line;
     const laterMs = Date.parse(time) - Date.parse(last.time);
-    const [start, end] = [line.range?.[0], last.range?.[1]];
-    if (start === undefined || end === undefined) return laterMs <= 0;
+    const [start = 0, end = 0] = line.range ?? [];
+    const [, lastEnd = 0] = last.range ?? [];
     // A skipped range can begin before the known end, and go on past it.
-    const isBefore = line.isSkipped ? (line.range?.[1] ?? 0) <= end : start < end;
+    const isBefore = line.isSkipped ? end <= lastEnd : start < lastEnd;
     return isBefore && laterMs <= TIME_DRIFT_MS;
   }
 
-  /** Without offsets, as from a node before 0.17.0, any interruption may have left a gap. */
-  #hasGap({ range, isSkipped }: TaskLogLine, last: TaskLogLine): boolean {
-    const [start, end, lastEnd] = [range?.[0], range?.[1], last.range?.[1]];
-    if (start === undefined || end === undefined || lastEnd === undefined) {
-      return this.#isInterrupted;
-    }
-    return isSkipped ? start > lastEnd || end < lastEnd : start !== lastEnd;
+  #hasGap(line: TaskLogLine, last: TaskLogLine): boolean {
+    const [start = 0, end = 0] = line.range ?? [];
+    const [, lastEnd = 0] = last.range ?? [];
+    return line.isSkipped ? start > lastEnd || end < lastEnd : start !== lastEnd;
   }
 }
 

@@ -45,7 +45,7 @@ export async function readLog(params: LogStreamParams, options: LogReaderOptions
     };
     const result = await requestLog(params, query, positions, options);
     if (result === "refused") return;
-    positions.restart(result === "interrupted");
+    positions.restart();
     if (result === "interrupted") await sleep(STREAM_RETRY_MS);
     else if (follows || once) return;
     else follows = true;
@@ -108,14 +108,13 @@ async function* streamLines(
   { object, access, search = "" }: LogStreamParams,
   options: LogStreamOptions,
 ): AsyncGenerator<Iterable<TaskLogLine>> {
-  const source = buildSearchPattern(search);
-  const pattern = search === "" ? undefined : { source, ignoreCase: true };
-  const batches = access ? undefined : await openLogBlocks(api, [object], { ...options, pattern });
-  if (batches === undefined) {
-    const kind = access ? "access" : "deleted";
-    const query = { timestamps: "1", positions: "1", [kind]: "1", ...options.query };
+  if (access) {
+    const query = { timestamps: "1", positions: "1", access: "1", ...options.query };
     return yield* streamLogBatches(api, object, { ...options, query });
   }
+  const source = buildSearchPattern(search);
+  const pattern = search === "" ? undefined : { source, ignoreCase: true };
+  const batches = await openLogBlocks(api, [object], { ...options, pattern });
   for await (const { blocks } of batches) yield* blocks.map(listRangedLines);
 }
 

@@ -201,19 +201,6 @@ describe("the dashboard's model", () => {
     ]);
   });
 
-  it("lists a silent node's replaced tasks, if a manager of 0.16.0 streams no others", () => {
-    const model = started(false);
-    const unreachableTasks = [{ name: "web.1", id: "t1", service: "web", slot: 1 }];
-    const w1 = { ...node("worker-1", "worker"), state: "down", unreachableTasks } as const;
-    const listIds = () => [...model.tracker.rows("tasks").values()].map(({ id }) => id);
-    model.applyLine("m2", { at: T, nodes: { w1 } }, T);
-    expect(listIds()).to.have.members(["t1", "t2"]);
-    model.applyLine("m2", { at: T, tasks: { "s1.1": task(1, { id: "t9", node: "w2" }) } }, T);
-    expect(listIds()).to.have.members(["t1", "t2", "t9"]);
-    model.applyLine("m2", { at: T, nodes: { w1: node("worker-1", "worker") } }, T);
-    expect(listIds()).to.have.members(["t2", "t9"]);
-  });
-
   it("does not date a kill from the time when the node became ready", () => {
     const opened = T + 86_400_000;
     const model = new DashboardModel({ name: "one", local: true }, opened);

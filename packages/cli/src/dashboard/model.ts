@@ -61,7 +61,6 @@ export class DashboardModel {
   #faultTimes = new Map<string, number | undefined>();
   #previousLeader: { readonly id: string; readonly until: number } | undefined;
   #status: StatusReport | undefined;
-  #streamsReplacedTasks = true;
   /** When a row or a manager's state last changed. */
   #changedAt = 0;
   #roles: readonly (readonly [node: Pick<DashboardNode, "id" | "name">, event: LiveRaftEvent])[] =
@@ -91,9 +90,7 @@ export class DashboardModel {
     this.#applyNodes(line, now);
     this.#applyServices(line, now);
     this.#applyTasks(line);
-    if (line.whole && line.tasks) this.#streamsReplacedTasks = line.replacedTasks !== undefined;
-    if (line.tasks ?? line.nodes)
-      applyReplacedTasks(this.tracker, line, this.#streamsReplacedTasks);
+    if (line.tasks ?? line.nodes) applyReplacedTasks(this.tracker, line);
     this.#applyLog(line);
     for (const event of line.events ?? []) this.#applyEvent(id, event);
     this.#updateSummary(now);

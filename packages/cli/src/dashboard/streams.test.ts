@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { encodeLogBlockFrame } from "@skein/common/api/log-block-frame";
 import {
   createLogNotice,
-  encodeStreamFrame,
   formatLogFrame,
   type LogLine,
   listOriginAttributes,
@@ -40,6 +39,11 @@ function block(text: string, offset: number, skipped: readonly number[]): Uint8A
   );
 }
 
+function toBlock({ kind: _kind, atNs, line: bytes, ...fields }: LogLine): Uint8Array {
+  const time = formatNanoTime(atNs);
+  return encodeLogBlockFrame({ kind: "block", ...fields, nodeId: "n1", time }, bytes);
+}
+
 /** How a manager responds to one request. `write` resolves when the lines have left. */
 type Manager = (write: (...lines: LogLine[]) => Promise<void>, to: ServerResponse) => unknown;
 
@@ -49,19 +53,19 @@ describe("dashboard: a log stream", () => {
   let stream: DashboardStream;
   let leader = "";
   let shown: string[] = [];
-  /** The queries of the requests for blocks. Without it, the managers lack that route. */
-  let blockQueries: URLSearchParams[] | undefined;
+  /** The queries of the requests for blocks. */
+  let blockQueries: URLSearchParams[] = [];
 
   async function open(params: Partial<LogStreamParams>, ...managers: Manager[]): Promise<void> {
     server.on("request", (request, response) => {
       const [path, search] = request.url?.split("?") ?? [];
-      if (path === "/skein/v1/logs") {
-        if (blockQueries === undefined) return void response.writeHead(404).end("page not found");
-        blockQueries.push(new URLSearchParams(search));
-      }
+      const query = new URLSearchParams(search);
+      const wantsBlocks = path === "/skein/v1/logs";
+      if (wantsBlocks) blockQueries.push(query);
+      const format = (each: LogLine): Uint8Array =>
+        wantsBlocks ? toBlock(each) : formatLogFrame(each, ORIGIN, orThrow(parseLogQuery(query)));
       const write = async (...lines: LogLine[]): Promise<void> => {
-        const query = orThrow(parseLogQuery(new URLSearchParams(search)));
-        const frames = Buffer.concat(lines.map((each) => formatLogFrame(each, ORIGIN, query)));
+        const frames = Buffer.concat(lines.map(format));
         await new Promise((resolve) => response.write(frames, resolve));
       };
       managers.shift()?.(write, response);
@@ -86,7 +90,7 @@ describe("dashboard: a log stream", () => {
 
   beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), "skein-log-"));
-    [leader, shown, blockQueries] = ["m1", [], undefined];
+    [leader, shown, blockQueries] = ["m1", [], []];
     server = createServer().listen(join(directory, "api"));
     await once(server, "listening");
   });
@@ -127,7 +131,7 @@ describe("dashboard: a log stream", () => {
       { search: "MARK", since: 0 },
       async (write, to) => {
         await write(lost, posing, line(10, "mark 1"));
-        to.end(encodeStreamFrame("system-error", Buffer.from(silent)));
+        to.end(encodeLogBlockFrame({ kind: "incomplete", message: silent }));
       },
       (write) => write(lost, line(10, "mark 1"), line(11, "mark 2")),
     );
@@ -139,7 +143,6 @@ describe("dashboard: a log stream", () => {
   });
 
   it("leaves a search to the nodes, and continues it without a gap or a repetition", async () => {
-    blockQueries = [];
     await open(
       { search: "a mark that is longer than its pattern", since: 0 },
       (_write, to) => to.end(block("a mark that is longer than its pattern\n", 0, [100, 61])),
@@ -158,17 +161,6 @@ describe("dashboard: a log stream", () => {
     ]);
     const patterns = blockQueries.map((query) => new RegExp(query.get("grep") ?? "^$"));
     expect(patterns.map((pattern) => pattern.test("a mark that is"))).to.eql([true, true]);
-  });
-
-  it("filters no notice of a node or manager that does not mark them", async () => {
-    const old = ["incomplete log stream: lost", "9 bytes of this task's output were not kept"];
-    const lines = old.map((text) => {
-      const { offset: _offset, ...unmarked } = line(0, `skein: ${text}`);
-      return unmarked;
-    });
-    await open({ search: "mark", once: true }, (write, to) => write(...lines).then(() => to.end()));
-    await stream.ended;
-    expect(shown).to.deep.equal(["! lost", `! skein: ${old[1]}`]);
   });
 
   it("ends with the reason if there is no such log", async () => {

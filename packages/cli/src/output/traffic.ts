@@ -18,8 +18,8 @@ export interface ServiceTrafficRates {
   readonly retries: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
-  /** Requests that wait now. Undefined if a node is too old to count them. */
-  readonly waiting: number | undefined;
+  /** Requests that wait now. */
+  readonly waiting: number;
   /** Upper bounds of histogram buckets, in milliseconds. Undefined if there were no requests. */
   readonly p50: number | undefined;
   readonly p99: number | undefined;
@@ -60,7 +60,7 @@ interface Sum extends Counts {
   readonly latency: Map<number, number>;
   /** The total of HTTP responses, including those slower than the last bucket of `latency`. */
   responses: number;
-  waiting: number | undefined;
+  waiting: number;
 }
 
 const nodeSchema = v.object({
@@ -128,8 +128,7 @@ function addService(
   for (const counter of COUNTERS) {
     sum[counter] += increase(readCounter(now, counter), readCounter(before, counter)) / seconds;
   }
-  if (now.waiting === undefined) sum.waiting = undefined;
-  else if (sum.waiting !== undefined) sum.waiting += now.waiting;
+  sum.waiting += now.waiting;
   sum.responses += increase(countResponses(now), countResponses(before));
   for (const { atMostMs, count } of now.latency) {
     const earlier = before?.latency.find((bucket) => bucket.atMostMs === atMostMs)?.count ?? 0;
@@ -158,8 +157,7 @@ function emptySum(): Sum {
 
 function readCounter(service: ServiceTraffic | undefined, counter: Counter): number {
   if (service === undefined) return 0;
-  // A node before 0.17 has no status for a request that found no task.
-  const { codes, failures, connectionFailures = failures, abandoned = 0 } = service;
+  const { codes, connectionFailures, abandoned } = service;
   if (counter === "errors") return (codes["5xx"] ?? 0) + abandoned + connectionFailures;
   return counter === "ended" ? countResponses(service) + connectionFailures : service[counter];
 }

@@ -41,8 +41,4 @@ const nodePathsSchema = v.object({
 });
 export type NodePaths = Decoded<typeof nodePathsSchema>;
 
-export const pathCheckSchema = v.object({
-  Nodes: v.array(nodePathsSchema),
-  /** A manager always sets it, because the command line of 0.16.0 sends no paths otherwise. */
-  AcceptsMounts: v.exactOptional(v.boolean()),
-});
+export const pathCheckSchema = v.object({ Nodes: v.array(nodePathsSchema) });

@@ -21,9 +21,9 @@ export const entryCountsSchema = v.object({
   ...refusalCounts,
   /** Requests that have waited long for a response, and still wait. No tally has them yet. */
   stalled: count,
-  /** All ended requests, and those that failed, evidence or not. An older worker omits them. */
-  requests: v.exactOptional(count),
-  errors: v.exactOptional(count),
+  /** All ended requests, and those that failed, evidence or not. */
+  requests: count,
+  errors: count,
   /** The last five minutes. */
   minutes: requestTallySchema,
   /** The last ten to twenty seconds. */
@@ -48,9 +48,9 @@ const probeOutcomeSchema = v.picklist(["answered", "failed", "unknown", "denied"
 export type ProbeOutcome = Decoded<typeof probeOutcomeSchema>;
 
 export const probeResultSchema = v.object({
-  /** Of the first response. Never a refusal, which an older manager could not read. */
+  /** Of the first response. Never a refusal. */
   outcome: probeOutcomeSchema,
-  /** Of the last response, after any redirects. An older worker omits it. */
+  /** Of the last response, after any redirects. Absent if nothing was sent or received. */
   page: v.exactOptional(probeOutcomeSchema),
 });
 export type ProbeResult = Decoded<typeof probeResultSchema>;

@@ -99,8 +99,8 @@ export type ListedSet = Decoded<typeof listedSetSchema>;
 export const volumeSetListSchema = v.object({
   /** The leader's time, from which ages are counted. */
   now: v.number(),
-  /** Always true. The command line of 0.16.0 requires it. */
-  isSupported: v.boolean(),
+  /** Always true. The command line of 0.17.0 refuses a response without it. */
+  isSupported: v.exactOptional(v.boolean()),
   hasOffsiteBackups: v.boolean(),
   sets: v.array(listedSetSchema),
 });

@@ -12,12 +12,6 @@ export type Capability =
   | "leases"
   /** It may mount file systems for volumes. */
   | "volume-mounts"
-  /** It takes a mount's target as a path in the task's project. */
-  | "project-mounts"
-  /** It applies `skein.lb.allow`. */
-  | "allow-lists"
-  /** It gives secrets to a task as variables. */
-  | "secret-env"
   /** It keeps tasks on their internal networks, on the loopback plane. */
   | "internal-networks"
   /** It keeps all containers from reaching outside, in a rehearsal. */
@@ -35,15 +29,11 @@ export type Capability =
   /** It keeps the anonymous volumes of ended tasks. */
   | "anonymous-copies";
 
-/** Every node has these, and only managers of 0.16.0 read them. */
+/** Every node has these, and only managers of 0.17.0 read them. */
 export const COMMON_CAPABILITIES: readonly string[] = [
-  "loopback-ports",
-  "prefetch",
-  "http-labels",
-  "password-paths",
-  "ingress-settings",
-  "volume-options",
-  "extended-mounts",
+  "project-mounts",
+  "allow-lists",
+  "secret-env",
 ];
 
 export function hasCapability(

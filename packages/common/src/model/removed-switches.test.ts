@@ -58,7 +58,7 @@ describe("a removed switch", () => {
       expect(mergeClusterLabels(FIXED, sent)).to.deep.equal({ ok: true, value: {} });
   });
 
-  it("cannot be set by a command line of 0.16.0", () => {
+  it("cannot be set again through the API", () => {
     const merged = mergeClusterLabels({}, FIXED);
     expect(merged.ok || merged.error.message).to.include("--acme-renewal fixed was removed");
   });

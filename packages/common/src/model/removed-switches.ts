@@ -1,6 +1,6 @@
 /**
- * The switches that 0.16.0 had and this release lacks. None is dropped silently: an upgrade stops
- * where one is in use, and a node that was stopped says what it ignores.
+ * The switches that 0.16.0 had. A node that was stopped may still have one when it starts with this
+ * version. None is dropped silently: the node refuses to start, or says what it ignores.
  */
 import type { Labels } from "./labels/row.ts";
 
@@ -18,7 +18,7 @@ export interface RemovedSwitch {
   readonly isUsed: (switches: NodeSwitches) => boolean;
   /** The nodes that would send traffic another way without it. They do not start with it. */
   readonly stops: "all" | "root" | "none";
-  /** It works with the commands of 0.16.0. `removeOptions` says how to remove a worker option. */
+  /** `removeOptions` says how to remove a worker option. */
   readonly step: (removeOptions: string) => string;
 }
 
@@ -97,7 +97,6 @@ export function listReinstallOptions(options: readonly string[]): readonly strin
   return kept.length > 0 ? kept : ["--keep-tasks"];
 }
 
-/** One line, because an upgrade shows no more. */
 export function explainRemovedSwitch({ name, step }: RemovedSwitch, removeOptions: string): string {
   return `${name} was removed in 0.17.0. ${step(removeOptions)}`;
 }

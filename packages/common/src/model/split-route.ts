@@ -4,6 +4,7 @@
  * with the ports and no task. Only a node that knows the field that links them joins them. That is
  * `portsOf`, or `allowListOf` if the route has an allow list, which 0.16.0 would ignore.
  *
+ * This outlasts the version floor: a node that the leader refuses still gets routes by gossip.
  * An older node still holds the routing rules and answers ACME challenges. Other requests get 503,
  * so no broader rule takes them. The same holds for rows that it has saved or passed on.
  */

@@ -21,7 +21,16 @@ skein_raft_term{process="manager"} 7
 describe("traffic read out of metrics", () => {
   it("is kept per service and per task", () => {
     const { services, tasks } = parseTrafficMetrics(TEXT);
-    const none = { connections: 0, requests: 0, retries: 0, failures: 0, bytesIn: 0, bytesOut: 0 };
+    const unanswered = { connectionFailures: 0, waiting: 0, abandoned: 0 };
+    const none = {
+      ...unanswered,
+      connections: 0,
+      requests: 0,
+      retries: 0,
+      failures: 0,
+      bytesIn: 0,
+      bytesOut: 0,
+    };
     expect(services).to.deep.equal([
       {
         ...none,

@@ -19,12 +19,12 @@ const serviceTrafficSchema = v.object({
   retries: counter,
   /** Connections closed or requests answered with 503 because no backend responded in time. */
   failures: counter,
-  /** The failures that are not among `codes`. Nodes before 0.17 lack this and the next two. */
-  connectionFailures: v.exactOptional(v.number()),
+  /** The failures that are not among `codes`. */
+  connectionFailures: counter,
   /** Requests that have had no response for a second, and still wait. */
-  waiting: v.exactOptional(v.number()),
+  waiting: counter,
   /** Requests whose client left while they were waiting. */
-  abandoned: v.exactOptional(v.number()),
+  abandoned: counter,
   bytesIn: counter,
   bytesOut: counter,
   /** HTTP responses by class of status: "2xx", "5xx". */
@@ -154,5 +154,6 @@ function addToService(services: Map<string, ServiceDraft>, service: string, samp
 
 function emptyService(service: string): ServiceDraft {
   const counters = { connections: 0, requests: 0, retries: 0, failures: 0 };
-  return { service, ...counters, bytesIn: 0, bytesOut: 0, codes: {}, latency: [] };
+  const unanswered = { connectionFailures: 0, waiting: 0, abandoned: 0 };
+  return { service, ...counters, ...unanswered, bytesIn: 0, bytesOut: 0, codes: {}, latency: [] };
 }

@@ -21,10 +21,6 @@ export function isVolumeLabel(key: string): boolean {
   return key.startsWith(PREFIX);
 }
 
-export function getLabelledVolume(key: string): string {
-  return key.slice(PREFIX.length);
-}
-
 /** Why a user cannot set or remove the label, and the remedy. */
 export function explainVolumeLabel(key: string): string {
   return (

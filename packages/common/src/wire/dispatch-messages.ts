@@ -29,10 +29,6 @@ import {
 } from "./volume-messages.ts";
 
 export const DISPATCH_VERSION = 1;
-/** A leader of 0.16.0 sends `deflated` messages only if a worker dials with this parameter. */
-export const DISPATCH_DEFLATE_QUERY = "deflate";
-/** Likewise for `routes-patch` messages. */
-export const DISPATCH_PATCH_QUERY = "patch";
 /** A worker that keeps exiting dials with the reason in this parameter, and sends no `hello`. */
 export const DISPATCH_EXITS_QUERY = "exits";
 /** The most that a leader sends and a worker accepts as `reconnectSpreadMs`. */
@@ -54,8 +50,8 @@ export const assignmentSchema = v.object({
   spec: taskSpecSchema,
   ports: v.array(portSpecSchema),
   /**
-   * Host-mode ports with a loopback address. `ports` has them in ingress mode, which is the form
-   * that workers of 0.16.0 read, and that task databases hold.
+   * Host-mode ports with a loopback address, from a leader of 0.17.0 or a stored task. `ports`
+   * then has them in ingress mode.
    */
   loopbackHostPorts: v.exactOptional(v.array(portSpecSchema)),
   desired: desiredStateSchema,
@@ -101,15 +97,6 @@ export const assignmentSchema = v.object({
 export type Assignment = Decoded<typeof assignmentSchema>;
 
 type AssignedPorts = Pick<Assignment, "ports" | "loopbackHostPorts">;
-
-export function encodeAssignedPorts(ports: Assignment["ports"]): AssignedPorts {
-  const own = ports.filter(({ mode, hostAddress }) => mode === "host" && hostAddress !== undefined);
-  if (own.length === 0) return { ports };
-  return {
-    ports: ports.map((port) => (own.includes(port) ? { ...port, mode: "ingress" } : port)),
-    loopbackHostPorts: own,
-  };
-}
 
 /** The task's ports as its service has them. */
 export function decodeAssignedPorts(assigned: AssignedPorts): Assignment["ports"] {
@@ -270,13 +257,10 @@ export const toWorkerSchema = variant("kind", [
     session: id<SessionId>(),
     heartbeatMs: count,
     managers: strings,
-    /** The store's index. A worker refuses a leader without it, which is below the floor. */
+    /** The store's index. A worker refuses a leader without it, which is older than 0.16.0. */
     index: v.exactOptional(count),
     /** How many attachments the store has for the node. */
     attachments: v.exactOptional(count),
-    /** Only workers of 0.16.0 read these two. Without them, they make no calls about volumes. */
-    volumes: v.exactOptional(v.literal(true)),
-    volumeJobs: v.exactOptional(v.literal(true)),
   }),
   v.object({
     kind: v.literal("assignments"),

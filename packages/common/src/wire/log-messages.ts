@@ -3,9 +3,9 @@
  * or with a close when it goes away. The manager returns credit for the lines that its client has
  * read, so a slow client slows the worker down.
  *
- * With `blocks`, the manager may send further requests on the link once the worker has answered in
- * blocks. They share the window and the pattern of the first. Each gets an `end`, and the manager
- * closes the link. A node of 0.16.0 ignores `blocks` and `pattern`, and sends one line per message.
+ * The output of tasks comes in blocks, and the manager may send further requests for it on the
+ * link. They share the window and the pattern of the first. Each gets an `end`, and the manager
+ * closes the link. An access log comes one line to a message.
  */
 import * as v from "valibot";
 import type { TaskId } from "../ids.ts";
@@ -29,7 +29,7 @@ export const logRequestSchema = v.object({
   until: v.exactOptional(count),
   /** Name of a service: the access log of this node for it, instead of the output of tasks. */
   access: v.exactOptional(shortText),
-  /** The ID of that service. Managers of 0.16.0 send none, and get whichever log has the name. */
+  /** The ID of that service. */
   accessId: v.exactOptional(shortText),
   /** Also reports output that was trimmed before the request, if the request covers it. */
   reportsTrimmed: v.exactOptional(flag),
@@ -62,7 +62,7 @@ const logLineSchema = v.object({
   partial: v.exactOptional(flag),
   /** The line was written while no agent ran. `atNs` is when the next agent found it. */
   late: v.exactOptional(flag),
-  /** Where the line begins in its file. Nodes before 0.17.0 send neither this nor `notice`. */
+  /** Where the line begins in its file. A notice has none. */
   offset: v.exactOptional(count),
   /** The line is Skein's own, and says why output is missing. No filter may drop it. */
   notice: v.exactOptional(v.picklist(["lost", "unreachable"])),

@@ -289,7 +289,7 @@ export class LeaderRuntime {
     return this.#successor.address;
   }
 
-  /** A `welcome` tells the node which calls are served here, and how many attachments it holds. */
+  /** A `welcome` tells the node the store's index, and how many attachments it holds. */
   #encode(message: MessageToWorker, worker: WorkerLink): Uint8Array {
     if (message.kind === "routes" || message.kind === "members") {
       return this.#tables.encode(message);
@@ -297,7 +297,7 @@ export class LeaderRuntime {
     if (message.kind === "welcome") {
       const { nodes, index } = this.#options.view;
       const attachments = nodes.get(worker.nodeId)?.attachments?.length ?? 0;
-      return encode({ ...message, index, attachments, volumes: true, volumeJobs: true });
+      return encode({ ...message, index, attachments });
     }
     if (message.kind === "heartbeat" && message.reconnectSpreadMs !== undefined) {
       const successor = this.#findSuccessor();

@@ -12,11 +12,9 @@ import {
   createConfig,
   createService,
   initCluster,
-  joinNode,
   serviceSpec,
-  updateService,
 } from "../store/testing.ts";
-import { encodeCommand, findVersionError } from "./encode-command.ts";
+import { encodeCommand } from "./encode-command.ts";
 
 describe("a command as an entry", () => {
   it("is rejected when it exceeds the maximum size of a log entry", () => {
@@ -82,30 +80,6 @@ describe("a command as an entry", () => {
     const labels = { "skein.backup.coverage": "all" };
     const command = { kind: "set-trust", labels } as unknown as Command;
     expect(encodeError(command, FEATURES.backupChecks - 1)).to.include("skein.backup.coverage");
-  });
-});
-
-describe("an allow list", () => {
-  const listed = serviceSpec("web", { labels: { "skein.lb.allow": "10.0.0.0/8" } });
-
-  it("is refused while a node lacks it, but stays in the updates of a service", () => {
-    const { store, run } = createBench();
-    const findError = (command: Command) => findVersionError(store.view, command)?.message;
-    const upgraded = joinNode("new-1");
-    run(initCluster());
-    run({ ...upgraded, description: { ...upgraded.description, namespaces: ["allow-lists"] } });
-    expect(findError(createService("web", listed))).to.equal(undefined);
-
-    run(joinNode("old-1"));
-    run(joinNode("old-2"));
-    expect(findError(createService("web", listed))).to.equal(
-      "Cannot set the label skein.lb.allow: node old-1 runs an earlier release (2 nodes do)\n" +
-        "Run: skein upgrade. If the node is gone for good, run: skein node rm old-1",
-    );
-    expect(findError(createService("web"))).to.equal(undefined);
-
-    run(createService("web", listed));
-    expect(findError(updateService("web", 0, listed))).to.equal(undefined);
   });
 });
 

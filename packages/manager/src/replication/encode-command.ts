@@ -4,10 +4,8 @@
  * here, so no entry that managers cannot decode reaches the log.
  */
 import type { RequestId } from "@skein/common/ids";
-import { hasCapability } from "@skein/common/model/capabilities";
 import { FEATURES } from "@skein/common/model/features";
 import { listLabelFeatures } from "@skein/common/model/labels/read";
-import type { ServiceSpec } from "@skein/common/model/service";
 import { fail, ok, type Result } from "@skein/common/result";
 import { RAFT_ENTRY_BYTES_MAX } from "@skein/raft/limits";
 import type { Command, CommandError } from "../store/command.ts";
@@ -17,12 +15,9 @@ import {
   requiredCommandVersion,
 } from "../store/command-version.ts";
 import { encodeCheckedEnvelope } from "../store/envelope.ts";
-import { changeTooLarge, invalidCommand, managerTooOld, nodesTooOld } from "../store/errors.ts";
-import { nodeName } from "../store/node-name.ts";
+import { changeTooLarge, invalidCommand, managerTooOld } from "../store/errors.ts";
 import type { ClusterView } from "../store/view.ts";
 import type { ReplicationError } from "./errors.ts";
-
-const ALLOW_LABEL = "skein.lb.allow";
 
 export interface CommandMetadata {
   readonly time: number;
@@ -60,11 +55,7 @@ function getClusterVersion({ cluster }: ClusterView): number {
  * `apply` stores a label that it does not know like any other.
  */
 export function findVersionError(view: ClusterView, command: Command): CommandError | undefined {
-  const specs = listWrittenSpecs(command);
-  const oldNodes = specs.some((spec) => gainsAllowList(view, spec)) ? listOldNodes(view) : [];
-  if (oldNodes.length > 0) return nodesTooOld(`set the label ${ALLOW_LABEL}`, oldNodes).error;
-
-  const labels = specs.flatMap(({ labels, task }) => [
+  const labels = listWrittenSpecs(command).flatMap(({ labels, task }) => [
     ...listLabelFeatures(labels, "service"),
     ...listLabelFeatures(task.process.labels, "container"),
   ]);
@@ -75,23 +66,4 @@ export function findVersionError(view: ClusterView, command: Command): CommandEr
   if (label !== undefined) return managerTooOld(`set the label ${label.name}`).error;
   if (requiredCommandVersion(command) > version) return managerTooOld("make this change").error;
   return undefined;
-}
-
-/**
- * An old node that joins later serves nobody on the service's ports (split-route.ts). It must not
- * stop the updates of a service that has a list, nor a rollback that brings one back.
- */
-function gainsAllowList(view: ClusterView, { name, labels }: ServiceSpec): boolean {
-  if (!(ALLOW_LABEL in labels)) return false;
-  const service = view.serviceByName(name);
-  const known = [service?.spec, service?.previousSpec, service?.held?.spec];
-  return !known.some((spec) => spec !== undefined && ALLOW_LABEL in spec.labels);
-}
-
-/** A node that has never described itself is not known to be old. */
-function listOldNodes({ nodes }: ClusterView): readonly string[] {
-  return nodes
-    .list()
-    .filter((node) => node.description.engineVersion !== "" && !hasCapability(node, "allow-lists"))
-    .map(nodeName);
 }

@@ -17,7 +17,6 @@ import type {
   RefusalCause,
 } from "@skein/common/io/network";
 import type { Random } from "@skein/common/io/random";
-import { FEATURES } from "@skein/common/model/features";
 import { OLD_CLUSTER_STEPS, PREVIOUS_RELEASE } from "@skein/common/model/version-floor";
 import type { Instant } from "@skein/common/time";
 import { SPLIT_REFUSAL } from "@skein/common/trust/refusal-cause";
@@ -223,10 +222,7 @@ export class RaftPeers {
   }
 
   notify(notice: RaftPeerNotice, to: Iterable<RaftId> = this.#peers.keys()): void {
-    for (const id of to) {
-      const isRead = (this.#versions.get(id) ?? 0) >= FEATURES.recoveryNotices;
-      if (isRead) this.#peers.get(id)?.link?.send(encode(notice));
-    }
+    for (const id of to) this.#peers.get(id)?.link?.send(encode(notice));
   }
 
   sendLogEnd(to?: readonly RaftId[]): void {

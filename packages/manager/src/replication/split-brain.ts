@@ -127,10 +127,7 @@ export class SplitBrainDetector {
       {
         opened: (link) => this.#sendName(link),
         message: (bytes) => this.#receive(bytes),
-        closed: ({ kind, cause }) => {
-          // Skein 0.16 does not serve the path. Its refusal of a working member is the only sign.
-          if (!isDropped && (kind === "protocol" || cause === "removed")) this.#found(address);
-        },
+        closed: () => undefined,
       },
     );
   }

@@ -241,13 +241,6 @@ export function managerTooOld(action: string) {
   return rejectCommand("newer-version", `Cannot ${action}: ${reason}`);
 }
 
-export function nodesTooOld(action: string, names: readonly string[]) {
-  const others = names.length > 1 ? ` (${names.length} nodes do)` : "";
-  const reason = `node ${names[0]} runs an earlier release${others}`;
-  const remedy = `Run: skein upgrade. If the node is gone for good, run: skein node rm ${names[0]}`;
-  return rejectCommand("newer-version", `Cannot ${action}: ${reason}\n${remedy}`);
-}
-
 export function invalidCommand(kind: string, reason: string) {
   const problem = reason.replace(/^command\./, "").slice(0, 300);
   return rejectCommand("invalid-command", `Cannot store ${kind}: ${problem}; correct this value`);

@@ -95,9 +95,11 @@ describe("a job whose leader's clock was ahead", () => {
     expect(changed.visit(0, ...nights(0, 2))).to.deep.equal(nights(0, 2));
   });
 
-  it("waits as before under the previous command version, until its schedule changes", () => {
+  it("waits for a run that command version 17 dated ahead, until its schedule changes", () => {
     const job = new Job(NIGHTLY, { version: 17 });
-    expect(job.visit(YEAR, HOUR, 3 * HOUR)).to.have.length(1);
+    const { id: serviceId } = job.sim.service("job");
+    job.sim.wallAhead += YEAR;
+    job.sim.apply({ kind: "run-job", serviceId, scheduledFor: START + YEAR - 21 * HOUR });
     expect(job.sim.service("job").job).to.have.keys("iteration", "startedAt", "scheduledFor");
     job.sim.apply({ kind: "raise-version", version: 18 });
     expect(job.visit(DAY, DAY + 3 * HOUR)).to.deep.equal([]);

@@ -11,8 +11,6 @@ import type { DecodeError } from "@skein/common/schema";
 import type { AttachmentCall, AttachmentResponse } from "@skein/common/wire/attachment-messages";
 import { decode, encode } from "@skein/common/wire/codec";
 import {
-  DISPATCH_DEFLATE_QUERY,
-  DISPATCH_PATCH_QUERY,
   inflatedSchema,
   type LeaseRequest,
   type MessageFromWorker,
@@ -91,17 +89,8 @@ export class LeaderLinks {
   }
 
   dial(number: number, address: string, handshakeTimeoutMs?: number): void {
-    const offer = this.#deps.inflate && {
-      query: `${DISPATCH_DEFLATE_QUERY}&${DISPATCH_PATCH_QUERY}`,
-    };
     const limit = handshakeTimeoutMs !== undefined && { handshakeTimeoutMs };
-    const target = {
-      address,
-      path: "/dispatch",
-      expectRole: "manager",
-      ...offer,
-      ...limit,
-    } as const;
+    const target = { address, path: "/dispatch", expectRole: "manager", ...limit } as const;
     const dial = this.#deps.network.dial(target, {
       opened: (link) => {
         const entry = this.#links.get(number);
@@ -222,6 +211,6 @@ function decodeAndInflate(bytes: Uint8Array, inflate: LeaderLinksDeps["inflate"]
   const message = decode(toNodeSchema, bytes);
   if (!message.ok) return message;
   if (message.value.kind !== "deflated") return ok(message.value);
-  const plain = inflate?.(message.value.data) ?? fail({ reason: "compression was not requested" });
+  const plain = inflate?.(message.value.data) ?? fail({ reason: "this worker cannot inflate" });
   return plain.ok ? decode(inflatedSchema, plain.value) : plain;
 }

@@ -22,7 +22,7 @@ import type {
 const TASK_KEY_PORTS_MAX = 64;
 /** A state is gossiped as its index. */
 const STATES = ["out", "in", "unhealthy", "busy"] as const;
-/** So is a phase. A node of 0.16.0 reads `stopping` as `running`. */
+/** So is a phase. */
 const PHASES = ["running", "draining", "stopping"] as const;
 
 export interface TaskEndpoint {

@@ -91,7 +91,6 @@ export class AccessLogSession {
   /** A log without an owner belongs to the service that has its name (shell/access-files.ts). */
   #checkOwner(then: (isOwn: boolean) => void): void {
     const { access = "", accessId } = this.#request;
-    if (accessId === undefined) return then(true);
     this.#deps.disk.open(accessOwnerPath(access), "read", (error, file) => {
       if (error !== undefined) return then(error.code === "not-found");
       file.read(0, OWNER_READ_BYTES, (failed, bytes) => {

@@ -104,7 +104,7 @@ export class BlockSender implements LogReader {
     this.#progressTimer?.cancel();
   }
 
-  /** S2. The first report also tells the manager that this node knows blocks. */
+  /** S2. A manager of 0.17.0 also waits for the first report before it shares the link. */
   #reportProgress(isRepeated: boolean): void {
     if (this.#link.hasCredit()) this.#link.send({ kind: "blocks", blocks: [] });
     if (!isRepeated) return;

@@ -54,7 +54,7 @@ class Reader implements LinkReceiver {
   readonly #onClose: () => void;
   #link: Link | undefined;
   readonly #sessions = new Set<LogSession | AccessLogSession>();
-  /** Present if the first request asked for blocks. */
+  /** Present if the first request asked for the output of tasks. */
   #blocks: BlockSender | undefined;
   #hasRequest = false;
   /** What is left of the manager's window. The last lines sent may take it below zero. */
@@ -83,9 +83,8 @@ class Reader implements LinkReceiver {
     }
     if (!this.#hasRequest) this.#credit = request.value.window ?? Number.POSITIVE_INFINITY;
     this.#hasRequest = true;
-    if (request.value.blocks) return this.#serveBlocks(link, request.value);
-    const Session = request.value.access === undefined ? LogSession : AccessLogSession;
-    const session = new Session(this.#deps, request.value, {
+    if (request.value.access === undefined) return this.#serveBlocks(link, request.value);
+    const session = new AccessLogSession(this.#deps, request.value, {
       send: (message) => {
         const isSent = this.#send(link, message);
         // The request is complete. The link sends what is queued before it closes.

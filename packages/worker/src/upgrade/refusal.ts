@@ -8,7 +8,6 @@
  */
 import { join } from "node:path";
 import type { Log } from "@skein/common/io/log";
-import type { Labels } from "@skein/common/model/labels/row";
 import {
   explainRemovedSwitch,
   listReinstallOptions,
@@ -16,34 +15,18 @@ import {
   stopsNodeStart,
 } from "@skein/common/model/removed-switches";
 import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-floor";
-import { fetchHttpText } from "@skein/common/system/http/client";
 import type { Installation } from "@skein/common/system/install/installation";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
-import * as v from "valibot";
-import { findOwnInstallation, readLastUpgrade, UPGRADE_STEP_MS } from "./begin-upgrade.ts";
-
-const swarmSchema = v.object({
-  Spec: v.object({ Labels: v.record(v.string(), v.string()) }),
-});
+import { findOwnInstallation, readLastUpgrade } from "./begin-upgrade.ts";
 
 /** Exits if a running worker loads this version for an upgrade that must not begin. */
-export async function maybeRefuseUpgrade(): Promise<void> {
+export function maybeRefuseUpgrade(): void {
   const installation = findOwnInstallation();
   if (installation === undefined || installation.worker() !== process.ppid) return;
-  const reason = await findUpgradeRefusal(installation);
+  const reason = explainSkippedRelease(installation);
   if (reason === undefined) return;
   process.stderr.write(`Cannot run on this node: ${reason}\n`);
   process.exit(1);
-}
-
-async function findUpgradeRefusal(installation: Installation): Promise<string | undefined> {
-  const skipped = explainSkippedRelease(installation);
-  if (skipped !== undefined) return skipped;
-  const settings = installation.settings();
-  if (settings === undefined) return undefined;
-  const clusterLabels = await fetchClusterLabels(settings.socket);
-  const [used] = listRemovedSwitches({ ...settings, env: process.env, clusterLabels });
-  return used && explainRemovedSwitch(used, explainOptionRemoval(installation));
 }
 
 /** `current` changes only after a trial, or when a stopped node is installed again. */
@@ -51,16 +34,6 @@ function explainSkippedRelease(installation: Installation): string | undefined {
   const installed = installation.linked("current") ?? "";
   if (!isBelowFloor(installed)) return undefined;
   return `${installed} cannot upgrade to this version node by node. ${OLD_CLUSTER_STEPS}`;
-}
-
-/** Only a manager answers, so the upgrade stops at the first of those. */
-async function fetchClusterLabels(socketPath: string): Promise<Labels> {
-  // The upgrade waits for this whole process for `UPGRADE_STEP_MS`.
-  const signal = AbortSignal.timeout(UPGRADE_STEP_MS / 2);
-  const response = await fetchHttpText({ socketPath, path: "/swarm", signal, agent: false });
-  if (!response.ok || response.value.status !== 200) return {};
-  const swarm = v.safeParse(swarmSchema, JSON.parse(response.value.text));
-  return swarm.success ? swarm.output.Spec.Labels : {};
 }
 
 /** Returns why this worker must not start. Logs the removed switches that it ignores. */
@@ -72,7 +45,7 @@ export function findStartRefusal(log: Log): string | undefined {
   const isRoot = process.getuid?.() === 0;
   for (const used of listRemovedSwitches({ options: process.argv, env: process.env })) {
     const reason = explainRemovedSwitch(used, explainOptionRemoval(installation));
-    if (isOnTrial || stopsNodeStart(used, isRoot)) return reason;
+    if (stopsNodeStart(used, isRoot)) return reason;
     log.write("warn", "an option is ignored", { reason });
   }
   return undefined;

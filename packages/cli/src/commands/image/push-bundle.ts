@@ -121,7 +121,7 @@ async function uploadArchive(
     announce(`${formatSize(changedBytes)} of changes`);
     const delta = { type: "application/octet-stream", content: packDelta, isRepeatable: true };
     const sent = await api.upload(`/skein/v1/bundles?${new URLSearchParams({ base })}`, delta);
-    // 404: the base is gone. 400: it is damaged, or the manager knows no deltas.
+    // 404: the base is gone. 400: it is damaged.
     if (sent.ok || (sent.error.status !== 400 && sent.error.status !== 404)) return sent;
   }
 

@@ -1,16 +1,10 @@
 /** Reads and changes the cluster's record of which node has which volume. */
-import type { ApiNode } from "@skein/common/api/objects";
 import type { ListedCopy, VolumeList } from "@skein/common/api/volume-responses";
 import { isBindName } from "@skein/common/model/bind-label";
 import { hasMessageCode } from "@skein/common/model/message-codes";
-import {
-  parseVolumeClaims,
-  RESTORED_VOLUME_SLOT,
-  withVolumeClaims,
-} from "@skein/common/model/volume-claims";
 import { validateVolumeName } from "@skein/common/model/volume-name";
 import type { ApiClient, ApiRequest } from "../../api/client.ts";
-import { callApi, callRoute, connectApi, toCommandError, updateSpec } from "../shared/requests.ts";
+import { callApi, callRoute, connectApi, toCommandError } from "../shared/requests.ts";
 import { CommandError, type GlobalFlags, orFail } from "../shared/target.ts";
 import { chooseOnlyCopy, listCurrentCopies, matchCopies, toCopyOnNode } from "./volume-choice.ts";
 import { checkVolume, type VolumeOperation } from "./volume-transfer.ts";
@@ -98,18 +92,7 @@ export async function claimUploadedCopy(
   { nodeId }: ListedCopy,
 ): Promise<void> {
   const path = `/skein/v1/volumes/${encodeURIComponent(volume)}/claim`;
-  const claimed = await api.call({ method: "POST", path, query: { node: nodeId } });
-  if (claimed.ok) return;
-  if (claimed.error.status !== 404) throw toCommandError(claimed.error, what);
-
-  // A manager of 0.16.0 lacks the route, and reads the claim from the node's labels.
-  const edit = ({ Spec }: ApiNode): ApiNode["Spec"] => {
-    const claims = parseVolumeClaims(Spec.Labels);
-    if (claims.some((claim) => claim.volume === volume)) return Spec;
-    const added = { volume, slot: RESTORED_VOLUME_SLOT };
-    return { ...Spec, Labels: withVolumeClaims(Spec.Labels, [...claims, added]) };
-  };
-  await updateSpec({ api, kind: "nodes", name: nodeId, what, edit });
+  await callApi(api, { method: "POST", path, query: { node: nodeId } }, what);
 }
 
 /**

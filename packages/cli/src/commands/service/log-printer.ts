@@ -1,12 +1,9 @@
 /** Prints blocks of log lines, each line with its task and node. */
 import { once } from "node:events";
 import { escapeJsonText } from "@skein/common/json";
-import type { ApiClient } from "../../api/client.ts";
 import { listLineTexts, type TaskLogBlock, toLogLine } from "../../api/log-blocks.ts";
 import { escapeLine, renderLine, renderProgramLine } from "../../output/terminal.ts";
-import { listTasks } from "../shared/requests.ts";
 import { colours } from "../shared/target.ts";
-import { fetchTaskNames } from "../shared/tasks.ts";
 
 /** Lines are written together, up to about this size. */
 const WRITE_CHARACTERS = 64 * 1024;
@@ -18,15 +15,13 @@ export interface LogPrintOptions {
 }
 
 export class LogPrinter {
-  readonly #api: ApiClient;
   readonly #options: LogPrintOptions;
   /** "web.1@worker-2" by task id. */
   readonly #labels = new Map<string, string>();
   readonly #takenNames = new Set<string>();
   #width = 0;
 
-  constructor(api: ApiClient, options: LogPrintOptions) {
-    this.#api = api;
+  constructor(options: LogPrintOptions) {
     this.#options = options;
   }
 
@@ -41,7 +36,7 @@ export class LogPrinter {
       if (bytes.length > 0 && !to.write(bytes)) await once(to, "drain");
     };
     for (const block of blocks) {
-      if (hasPrefix && !this.#labels.has(block.taskId)) await this.#addLabel(block);
+      if (hasPrefix && !this.#labels.has(block.taskId)) this.#addLabel(block);
       const next = block.stream === "stderr" && !json ? process.stderr : process.stdout;
       if (next !== to || pending.length >= WRITE_CHARACTERS) await flush();
       to = next;
@@ -75,24 +70,14 @@ export class LogPrinter {
   }
 
   /** Another task of the same slot and node also gets part of its id: "web.1.4lut@worker-2". */
-  async #addLabel({ taskId, name, deletedTask }: TaskLogBlock): Promise<void> {
-    const found = name ?? deletedTask ?? (await this.#lookUpName(taskId));
+  #addLabel({ taskId, name, deletedTask }: TaskLogBlock): void {
+    const found = name ?? deletedTask;
     const isTaken = found !== undefined && this.#takenNames.has(found);
     if (found !== undefined) this.#takenNames.add(found);
     const unique = isTaken ? found.replace("@", `.${taskId.slice(0, 4)}@`) : found;
     const label = escapeLine(unique ?? taskId.slice(0, 12));
     this.#labels.set(taskId, label);
     this.#width = Math.max(this.#width, label.length);
-  }
-
-  /** A manager of 0.16.0 sends no names. */
-  async #lookUpName(taskId: string): Promise<string | undefined> {
-    if (taskId === "") return undefined;
-    const tasks = await listTasks(this.#api, [`id=${taskId}`], "look up tasks");
-    const task = tasks.find(({ ID }) => ID === taskId);
-    if (task === undefined) return undefined;
-    const names = await fetchTaskNames(this.#api);
-    return `${names.task(task)}@${names.node(task)}`;
   }
 }
 

@@ -48,7 +48,7 @@ export async function* streamLogBatches(
   const errors: CommandError[] = [];
   for (const kind of kinds) {
     const path = `/${kind}/${encodeURIComponent(name)}/logs`;
-    const opened = await openStream(api, path, { ...options, query: params }, [404]);
+    const opened = await openStream(api, path, { ...options, query: params });
     if (opened instanceof CommandError) errors.push(opened);
     else return orFail(yield* readLogLineBatches(opened), what);
   }
@@ -58,32 +58,27 @@ export async function* streamLogBatches(
   throw new CommandError(`Cannot ${what}: only a service has an access log\nRun: skein service ls`);
 }
 
-/**
- * Opens one stream for services, stacks and tasks. Some of its blocks may be unfiltered. Resolves
- * to undefined for an unknown name, and beside a node of 0.16.0, which lacks the route or denies it
- * to a read-only client. `streamLogs` then has the lines, or the exact error.
- */
+/** Opens one stream for services, stacks and tasks. Some of its blocks may be unfiltered. */
 export async function openLogBlocks(
   api: ApiClient,
   names: readonly string[],
   { pattern, ...options }: LogStreamOptions & { readonly pattern: LinePattern | undefined },
-): Promise<AsyncIterable<LogBlockBatch> | undefined> {
+): Promise<AsyncIterable<LogBlockBatch>> {
   const search = pattern && { grep: pattern.source, "ignore-case": pattern.ignoreCase ? "1" : "0" };
   const fits = new URLSearchParams(search).toString().length <= PATTERN_URL_BYTES_MAX;
   const query = { names: names.join(","), ...options.query, ...(fits && search) };
-  const opened = await openStream(api, "/skein/v1/logs", { ...options, query }, [403, 404]);
-  if (opened instanceof CommandError) return undefined;
+  const opened = await openStream(api, "/skein/v1/logs", { ...options, query });
+  if (opened instanceof CommandError) throw opened;
   return (async function* () {
     orFail(yield* readLogBlocks(opened), options.what);
   })();
 }
 
-/** Returns the error of an `expected` status, and throws any other. */
+/** Returns the error of an unknown name, and throws any other. */
 async function openStream(
   api: ApiClient,
   path: string,
   { what, onOpen, ...request }: LogStreamOptions,
-  expected: readonly number[],
 ): Promise<IncomingMessage | CommandError> {
   const response = await api.stream({ method: "GET", path, timeoutMs: 0, ...request });
   if (!response.ok) throw toCommandError(response.error, what);
@@ -93,6 +88,6 @@ async function openStream(
     return response.value;
   }
   const error = toCommandError(readApiError(response.value, await text(response.value)), what);
-  if (!expected.includes(status)) throw error;
+  if (status !== 404) throw error;
   return error;
 }

@@ -85,7 +85,7 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
     ignoreCase: flags.ignoreCase === true,
   };
   const hasPrefix = flags.raw !== true && !json && !access;
-  const printer = new LogPrinter(api, { json, timestamps, hasPrefix });
+  const printer = new LogPrinter({ json, timestamps, hasPrefix });
   // The progress line would mix with the output of a pager, or of any later command of a pipe.
   const search = pattern && new LogSearch(pattern, what, !follow && process.stdout.isTTY === true);
   const stop = new AbortController();
@@ -93,8 +93,8 @@ export async function printLogs(given: string | readonly string[], flags: LogFla
   try {
     const names = [...new Set([given].flat())];
     const options = { query, what, pattern, signal: stop.signal };
-    const opened = await (access ? openLineStreams : openStreams)(api, names, options);
-    const mayBeCut = Number(flags.tail) > CUT_TAIL_LINES;
+    const opened = await (access ? openAccessStreams : openStreams)(api, names, options);
+    const mayBeCut = access && Number(flags.tail) > CUT_TAIL_LINES;
     const marked = mayBeCut ? opened.map(markCutTails) : opened;
     const streams = marked.map((stream) => search?.filter(stream) ?? stream);
     for await (const blocks of mergeLogs(streams, { follow })) {
@@ -115,14 +115,13 @@ async function openStreams(
   const streams: AsyncIterable<LogBlockBatch>[] = [];
   for (let at = 0; at < names.length; at += REQUEST_NAMES_MAX) {
     const some = names.slice(at, at + REQUEST_NAMES_MAX);
-    const blocks = await openLogBlocks(api, some, options);
-    streams.push(...(blocks === undefined ? await openLineStreams(api, some, options) : [blocks]));
+    streams.push(await openLogBlocks(api, some, options));
   }
   return streams;
 }
 
-/** Docker's format needs a request for each service. It serves access logs, and older managers. */
-async function openLineStreams(
+/** Access logs come in Docker's format, which needs a request for each service. */
+async function openAccessStreams(
   api: ApiClient,
   given: readonly string[],
   { query, what, signal }: LogStreamOptions,
@@ -131,12 +130,11 @@ async function openLineStreams(
   for (const name of given) {
     for (const one of await expandStack(api, name, what)) names.add(one);
   }
-  const isAccessLog = "access" in query;
-  const all = { timestamps: "1", positions: "1", ...(!isAccessLog && { deleted: "1" }), ...query };
+  const all = { timestamps: "1", positions: "1", ...query };
   const options = { query: all, what, ...(signal && { signal }) };
   return [...names].map(async function* (name) {
     for await (const lines of streamLogBatches(api, name, options)) {
-      yield { blocks: (isAccessLog ? lines.map(withRequestTime) : lines).map(toLogBlock) };
+      yield { blocks: lines.map(withRequestTime).map(toLogBlock) };
     }
   });
 }

@@ -325,7 +325,7 @@ export async function fetchScaleRisks(
   });
   if (plan.ok) return plan.value.risks ?? [];
 
-  // The update itself reports a spec that is refused. 0.16.0 cannot plan a service with a volume.
+  // The update itself reports a spec that is refused.
   const isAnswered = plan.error.status >= 400 && plan.error.status <= 501;
   if (isAnswered) return [];
   throw toCommandError(plan.error, what);

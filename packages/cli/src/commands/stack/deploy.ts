@@ -116,7 +116,7 @@ async function sendStack(
     const query = {
       ...(flags.replaceLabels && { "replace-labels": "1" }),
       ...(isDry && { "dry-run": "1" }),
-      // Without it, a manager of 0.16.0 never rolls the deployment back by itself.
+      // This command knows of project paths, so a file without them may replace one with them.
       paths: "1",
       started,
     };

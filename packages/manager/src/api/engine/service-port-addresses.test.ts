@@ -4,7 +4,7 @@ import { FEATURES } from "@skein/common/model/features";
 import { serviceRouteSchema } from "@skein/common/model/routes";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { ok } from "@skein/common/result";
-import { decodeAssignedPorts, encodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
+import { decodeAssignedPorts } from "@skein/common/wire/dispatch-messages";
 import { expect } from "chai";
 import * as v from "valibot";
 import { listRoutes } from "../../leader/dispatcher/routes.ts";
@@ -79,14 +79,17 @@ describe("a port with a loopback address", () => {
     expect(JSON.stringify(v.parse(serviceRouteSchema, route))).to.equal(JSON.stringify(route));
   });
 
-  it("is no host-mode port for an earlier release", () => {
+  it("is a host-mode port also in the form that task databases hold", () => {
     const { ports } = spec(
       PRIVATE,
       [DB, WEB].map((port) => ({ ...port, PublishMode: "host" })),
     );
-    const sent = encodeAssignedPorts(ports);
-    expect(sent.ports.map(({ mode }) => mode)).to.deep.equal(["ingress", "host"]);
-    expect(decodeAssignedPorts(sent)).to.deep.equal(ports);
+    const loopbackHostPorts = ports.slice(0, 1);
+    const stored = ports.map((port, at) =>
+      at === 0 ? { ...port, mode: "ingress" as const } : port,
+    );
+    expect(decodeAssignedPorts({ ports: stored, loopbackHostPorts })).to.deep.equal(ports);
+    expect(decodeAssignedPorts({ ports })).to.deep.equal(ports);
   });
 
   it("is not shared with a service that has it on other addresses", () => {

@@ -39,7 +39,7 @@ export async function measureSite(
     const results = planBaselineProbes(backend.view, { name }, entry).map(({ nodeId, probe }) =>
       Promise.race([probeTask(backend, nodeId, probe), late]),
     );
-    return addBaselineProbes(backend.view, entry, await Promise.all(results));
+    return addBaselineProbes(entry, await Promise.all(results));
   };
   return Promise.all(listSiteEntries(backend.view, { name }, counts).map(measure));
 }

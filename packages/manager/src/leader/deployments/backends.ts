@@ -2,7 +2,6 @@
  * A backend listens but publishes nothing, like an app behind the stack's own proxy. No ingress
  * waits for its ports or counts its requests, so a deployment notes where it listened before.
  */
-import { hasFeature } from "@skein/common/model/features";
 import type { SiteBaseline } from "@skein/common/model/site";
 import type { Task } from "@skein/common/model/task";
 import { UPDATE_ROTATION_MS_MAX } from "../../limits.ts";
@@ -30,7 +29,6 @@ export function listOldPorts(
   return names.flatMap((name) => {
     const service = view.serviceByName(name);
     if (service === undefined || service.job !== undefined) return [];
-    if (isPublished(service) && !hasFeature(view.cluster, "refusals")) return [];
 
     const [ports] = view
       .tasksOfService(service.id)

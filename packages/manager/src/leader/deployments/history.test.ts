@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { findStackRollback } from "../../api/stack/repeats.ts";
 import { program, type Services, shop } from "../../api/stack/small-stack.testing.ts";
 import { app, DATA, live, PUBLISHED, Stack } from "../../api/stack/watched-stack.testing.ts";
+import type { Command } from "../../store/command.ts";
 
 /** "web=v2 worker=v1", as the last revision's file has it. */
 function describeFile({ revisions }: Stack): string {
@@ -12,6 +13,15 @@ function describeFile({ revisions }: Stack): string {
     .sort()
     .map((key) => `${key}=${services[key].command.at(-1)}`)
     .join(" ");
+}
+
+/** A leader of that version recorded no file with a rollback. */
+class StackOfVersion17 extends Stack {
+  override apply(command: Command): ReturnType<Stack["apply"]> {
+    if (command.kind !== "end-release") return super.apply(command);
+    const { restored: _restored, ...recorded } = command;
+    return super.apply(recorded);
+  }
 }
 
 const getNote = ({ revisions }: Stack) => revisions.at(-1)?.note;
@@ -158,7 +168,7 @@ describe("a later rollback without --to", () => {
   });
 
   it("leaves a kept version that command version 17 did not record", () => {
-    const stack = new Stack(5, 17).release(app(1)).fail(app(2), "worker");
+    const stack = new StackOfVersion17(5, 17).release(app(1)).fail(app(2), "worker");
     expect([getNote(stack), describeFile(stack)]).to.deep.equal([
       "returned to 1",
       "web=v1 worker=v1",

@@ -1,7 +1,6 @@
 /** Turns the decisions of an automatic rollback (rules.ts) into one command. */
 import { must } from "@skein/common/assert";
 import { serviceId, taskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import type {
@@ -88,10 +87,9 @@ function joinPlans(
 
 /** The file for the stack's history. Undefined if that is the last good revision's. */
 function planRestoredFile(
-  { view, stack, deployment, failure, decisions }: Rollback,
+  { stack, deployment, failure, decisions }: Rollback,
   plans: readonly UndoRow[],
 ): Pick<StackRevision, "compose" | "files"> | undefined {
-  if (!hasFeature(view.cluster, "partialRollbacks")) return undefined;
   const at = stack.revisions.findLastIndex(({ outcome }) => outcome !== "returned");
   const failed = { ...must(stack.revisions[at], "a revision"), failure: { ...failure, undo: [] } };
   const earlier = stack.revisions.slice(0, at);

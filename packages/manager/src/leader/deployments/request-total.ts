@@ -3,7 +3,6 @@
  * total is for the user, and decides nothing. So it includes the failures that are no evidence.
  */
 import type { EntryCounts } from "@skein/common/api/site";
-import { hasFeature } from "@skein/common/model/features";
 import type { SiteReport } from "@skein/common/model/site";
 import type { RequestTally } from "@skein/common/model/trial";
 import { CounterGrowth } from "../orchestrator/counter-growth.ts";
@@ -20,14 +19,11 @@ export class RequestTotal {
     { view, stack, deployment }: DeploymentState,
     nodes: ReadonlyMap<string, readonly EntryCounts[]>,
   ): Pick<SiteReport, "total"> {
-    if (!hasFeature(view.cluster, "requestTotals")) return {};
-
     const names = new Set(listStackServices(view, stack).map(({ spec }) => spec.name));
     const grown = this.#growth
       .read(nodes)
       .filter(({ service }) => names.has(service))
-      // A worker of the previous release counts only evidence.
-      .map((row) => (row.requests === undefined ? row.tally : row.responses));
+      .map(({ responses }) => responses);
     const before = this.#total ?? deployment.observed?.site?.total ?? NO_REQUESTS;
     const { requests, failures } = sumTallies([before, ...grown]);
     this.#total = { requests, failures };

@@ -5,7 +5,6 @@
 import type { EntryCounts, ProbeResult, SiteProbe } from "@skein/common/api/site";
 import type { NodeId } from "@skein/common/ids";
 import { HTTPS_PORT } from "@skein/common/model/domain";
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import type { SiteEntry } from "@skein/common/model/site";
 import { listKnownHttpEntries } from "@skein/common/model/site-entries";
@@ -19,7 +18,6 @@ import {
   failsMostly,
   findRefusal,
   sumTallies,
-  toStoredTally,
 } from "../orchestrator/trial-evidence.ts";
 import { isScaledToZero } from "./changes.ts";
 import { listServingTasks } from "./versions.ts";
@@ -99,7 +97,7 @@ export function listSiteEntries(
   const entries = [...addresses.values()].map((entry): SiteEntry => {
     const { port, host } = entry;
     const rows = seen.filter((row) => isSameEntry(row, entry));
-    const before = toStoredTally(view, sumTallies(rows.map(({ minutes }) => minutes)));
+    const before = sumTallies(rows.map(({ minutes }) => minutes));
     const lately = sumTallies(rows.map(({ seconds }) => seconds));
     const isDown = failsMostly(lately) || findRefusal(lately, before) !== undefined;
     const wasUp = before.failures * 2 < before.requests && !isDown;
@@ -124,17 +122,12 @@ export function planBaselineProbes(
 }
 
 /** Probes of a `/` that does not succeed say nothing about the other pages. */
-export function addBaselineProbes(
-  view: ClusterView,
-  entry: SiteEntry,
-  results: readonly ProbeResult[],
-): SiteEntry {
+export function addBaselineProbes(entry: SiteEntry, results: readonly ProbeResult[]): SiteEntry {
   const answered = results.filter(({ outcome }) => outcome === "answered");
   if (answered.length === 0 || results.some(({ outcome }) => outcome === "failed")) return entry;
 
   const wasUp = entry.wasUp || entry.before.failures === 0;
   const before = addTallies(entry.before, { requests: answered.length, failures: 0 });
-  const isPageProbed =
-    hasFeature(view.cluster, "refusals") && answered.every(({ page }) => page === "answered");
+  const isPageProbed = answered.every(({ page }) => page === "answered");
   return { ...entry, before, wasUp, isProbed: true, ...(isPageProbed && { isPageProbed }) };
 }

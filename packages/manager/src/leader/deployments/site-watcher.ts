@@ -16,7 +16,6 @@ import {
   NO_REQUESTS,
   sumTallies,
   tallyProbe,
-  toStoredTally,
   weighRefusals,
 } from "../orchestrator/trial-evidence.ts";
 import { listBootingTasks } from "./backends.ts";
@@ -93,7 +92,7 @@ export class SiteWatcher {
       const rows = selectEntryCounts(owners, entry, visits);
       const sample = window.addSample(
         now,
-        rows.map(({ tally }) => toStoredTally(view, tally)),
+        rows.map(({ tally }) => tally),
       );
       if (showsNewVersion(state, entry)) alone.push(sample);
 

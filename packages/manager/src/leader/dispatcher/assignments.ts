@@ -29,7 +29,6 @@ import { type Instant, later } from "@skein/common/time";
 import { countEncodedBytes } from "@skein/common/wire/codec";
 import {
   type Assignment,
-  encodeAssignedPorts,
   type HelloTaskReport,
   type MessageToWorker,
 } from "@skein/common/wire/dispatch-messages";
@@ -280,7 +279,7 @@ function buildFullAssignment(view: ClusterView, task: Task, node: Node): Assignm
     slot,
     ...(task.pinnedTo === undefined ? {} : { pinnedTo: task.pinnedTo }),
     spec,
-    ...encodeAssignedPorts(ports),
+    ports,
     desired: getDesiredState(task),
     reportsUnhealthy: true,
     restartable: task.iteration === undefined,

@@ -8,7 +8,6 @@
  *       time older than `CRON_LATE_MS_MAX` runs only under `missed: latest`.
  */
 
-import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { getJobSchedule, isJobPaused } from "@skein/common/model/service-mode";
 import {
@@ -52,9 +51,9 @@ function dueRun(
   service: Service,
   times: Schedule,
 ): Command | undefined {
-  const { view, wall } = context;
+  const { wall } = context;
   const { id: serviceId } = service;
-  if (isAhead(getJobPosition(service.job), wall) && hasFeature(view.cluster, "wrongClocks")) {
+  if (isAhead(getJobPosition(service.job), wall)) {
     // The poll may have noticed the correction only after the next scheduled time.
     const scheduledFor = Math.max(0, wall - CRON_LATE_MS_MAX);
     return { kind: "run-job", serviceId, scheduledFor, isSetBack: true };

@@ -6,7 +6,6 @@
 import type { SpecRollout } from "@skein/common/api/rollout";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { taskId } from "@skein/common/ids";
-import { hasFeature } from "@skein/common/model/features";
 import { findFailedTask, type Service, type UpdateStatus } from "@skein/common/model/service";
 import { getJobSchedule } from "@skein/common/model/service-mode";
 import { type Task, taskName } from "@skein/common/model/task";
@@ -110,10 +109,7 @@ function explainMajorityWait(view: ClusterView, service: Service): Advice | unde
   const { serving, down } = margin;
   const cause = describeStrandedSlots(view, service) ?? "a replica does not serve";
   const left = `${serving.size - 1} of ${serving.size + down.length} replicas`;
-  const flag = hasFeature(view.cluster, "ignoredMajority")
-    ? "--ignore-majority"
-    : `--update-parallelism ${down.length + 1}`;
-  const update = `skein service update ${flag} ${service.spec.name}`;
+  const update = `skein service update --ignore-majority ${service.spec.name}`;
   return {
     problem: `the update waits, because it would leave ${left}, which is no majority: ${cause}`,
     remedy: `bring that replica back, or go on anyway: ${update}`,

@@ -17,7 +17,7 @@ import type { ClusterView } from "../../store/view.ts";
 import { listServingTasks } from "../deployments/versions.ts";
 import { CounterGrowth, type Growth } from "./counter-growth.ts";
 import { isOnTrial } from "./trial.ts";
-import { isClearlyWorse, NO_EVIDENCE, sumTallies, toStoredTally } from "./trial-evidence.ts";
+import { isClearlyWorse, NO_EVIDENCE, sumTallies } from "./trial-evidence.ts";
 
 /** The pause between two polls of the nodes. */
 export const TRIAL_POLL_MS = 500;
@@ -107,10 +107,7 @@ function addEvidence(
   );
   const old = new Set<string>(serving.map(({ id }) => id).filter((id) => !next.has(id)));
   const add = (tally: RequestTally, tasks: ReadonlySet<string>, kind: keyof Growth): RequestTally =>
-    toStoredTally(
-      view,
-      sumTallies([tally, ...rows.flatMap((row) => (tasks.has(row.task) ? row[kind] : []))]),
-    );
+    sumTallies([tally, ...rows.flatMap((row) => (tasks.has(row.task) ? row[kind] : []))]);
 
   if (next.size === 0) return before;
   if (old.size === 0) return { ...before, alone: add(before.alone, next, "responses") };

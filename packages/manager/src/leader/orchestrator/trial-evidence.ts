@@ -1,8 +1,6 @@
 /** Judges the requests of a trial, and puts them into words. */
 import type { ProbeOutcome } from "@skein/common/api/site";
-import { hasFeature } from "@skein/common/model/features";
 import type { Refusal, RequestTally, TrialEvidence } from "@skein/common/model/trial";
-import type { ClusterView } from "../../store/view.ts";
 
 export const FAILURES_MIN = 3;
 /** On a busy site, even a difference that nobody would notice is significant. */
@@ -141,10 +139,4 @@ export function sumTallies(tallies: readonly RequestTally[]): RequestTally {
 export function tallyProbe(outcome: ProbeOutcome): RequestTally {
   if (outcome === "denied" || outcome === "missing") return { ...NO_REQUESTS, [outcome]: 1 };
   return { requests: Number(outcome !== "unknown"), failures: Number(outcome === "failed") };
-}
-
-/** A manager from before the feature `refusals` would not store them. */
-export function toStoredTally(view: ClusterView, tally: RequestTally): RequestTally {
-  const { requests, failures } = tally;
-  return hasFeature(view.cluster, "refusals") ? tally : { requests, failures };
 }

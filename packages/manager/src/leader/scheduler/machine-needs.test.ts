@@ -42,18 +42,6 @@ describe("scheduler: what a task needs from a machine", () => {
     });
   });
 
-  it("keeps a mount inside a project from a node that would take its path as absolute", () => {
-    const process = { mounts: [{ kind: "volume", target: "./data" }] };
-    expect(unmet(node(["mounts"]), process)).to.deep.equal(["project-mounts"]);
-    expect(unmet(node(["mounts", "project-mounts"]), process)).to.deep.equal([]);
-  });
-
-  it("keeps a secret variable from a node that would start the task without it", () => {
-    const process = { labels: { "skein.secret-env.KEY": "key" } };
-    expect(unmet(node([]), process)).to.deep.equal(["secret-env"]);
-    expect(unmet(node(["secret-env"]), process)).to.deep.equal([]);
-  });
-
   describe("container images", () => {
     it("go to nodes that have crun", () => {
       expect(unmet(node(["mounts", "images"]), { image: IMAGE })).to.deep.equal([]);

@@ -8,9 +8,7 @@ import {
   IMAGE_CHECKS,
   type MachineCheck,
 } from "@skein/common/model/machine-fault";
-import { isProjectMount } from "@skein/common/model/mount";
 import { isLocalNode, type Node } from "@skein/common/model/node";
-import { hasSecretEnv } from "@skein/common/model/secret-env";
 import type { ProcessSpec, TaskSpec } from "@skein/common/model/service";
 import { usesSharedLoopback } from "@skein/common/model/shared-loopback";
 import { isSingleton } from "@skein/common/model/singleton";
@@ -125,7 +123,7 @@ function needCapability(name: Capability, lack: string, note: string): MachineNe
 const CONFINEMENT = needCapability(
   "confinement",
   "a rehearsal cannot block outbound connections",
-  `upgrade Skein there, or run ${ALLOW_OUTBOUND_COMMAND}`,
+  `that needs Linux, or run ${ALLOW_OUTBOUND_COMMAND}`,
 );
 
 function listCapabilityNeeds(spec: TaskSpec): readonly (MachineNeed | false)[] {
@@ -133,10 +131,6 @@ function listCapabilityNeeds(spec: TaskSpec): readonly (MachineNeed | false)[] {
   return [
     // The worker must be able to stop the task when its lease expires.
     isSingleton(spec) && needCapability("leases", "singletons not supported", "they need Linux"),
-    mounts.some(isProjectMount) &&
-      needCapability("project-mounts", "no mounts inside a project", "upgrade Skein there"),
-    hasSecretEnv(spec.process.labels) &&
-      needCapability("secret-env", "no secrets as variables", "upgrade Skein there"),
     mounts.some(({ storage = "bind" }) => storage !== "bind") &&
       needCapability(
         "volume-mounts",

@@ -166,7 +166,7 @@ describe("the table of volumes", () => {
     });
   });
 
-  it("follows labels that a user writes while a manager runs 0.16.0", () => {
+  it("follows labels that a user wrote under command version 17", () => {
     cluster = new VolumeCluster(FEATURES.shownVolumeLabels - 1);
     cluster.runOn("w2", "db", "data");
     restart("db");

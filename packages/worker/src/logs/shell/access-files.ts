@@ -1,6 +1,6 @@
 /**
  * The files of a node's access logs. A log belongs to a service's ID, but lies under the service's
- * name, where collectors and the programs of 0.16.0 expect it.
+ * name, where collectors expect it.
  *
  *   NAME.log, NAME.log.1   the log
  *   NAME.id                its owner. A log without one goes to the service that has its name.

@@ -18,7 +18,7 @@ export interface ServiceIdDeps {
 
 type ServiceIds = ReadonlyMap<string, string>;
 
-/** The ID of each name that a service has. Undefined without a leader, or beside 0.16.0 alone. */
+/** The ID of each name that a service has. Undefined without a leader. */
 export async function fetchServiceIds(
   deps: ServiceIdDeps,
   names: readonly string[],

@@ -40,6 +40,8 @@ const ONLY_DELETED = { tasks: () => [], isOver: () => true, tty: false };
 
 /** A task's id, its short id, or a name such as "web.1" or "agent.worker-2". */
 const MAYBE_TASK = /^[a-z0-9]{12,25}$|\./;
+/** If nothing has such a name, the error speaks of a task. */
+const LIKELY_TASK = /^[a-z0-9]{25}$|\.\d+$/;
 
 /** Each name is a service, or else a stack, or else a task. */
 export function selectNamedLogs(scope: LogScope, names: readonly string[]): Checked<LogSelection> {
@@ -72,7 +74,8 @@ function listStackServices(view: ClusterView, name: string): readonly Service[] 
 function selectServiceOrTask(scope: LogScope, name: string): Checked<LogSelection> {
   const service = selectServiceLogs(scope, name);
   if (service.ok || service.error.status !== 404 || !MAYBE_TASK.test(name)) return service;
-  return selectTaskLogs(scope, name);
+  const task = selectTaskLogs(scope, name);
+  return task.ok || task.error.status !== 404 || LIKELY_TASK.test(name) ? task : service;
 }
 
 export function selectServiceLogs(scope: LogScope, reference: string): Checked<LogSelection> {

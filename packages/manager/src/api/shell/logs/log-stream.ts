@@ -6,8 +6,8 @@
  * That frame would end a followed stream, so there the report is a stderr line, attributed to a
  * task of the missing node.
  *
- * A manager runs no pattern. It passes copies and the lines of older nodes on unfiltered. Nor does
- * it sort: each source is in order, and watermarks tell the client how far all have come.
+ * A manager runs no pattern. It passes its copies on unfiltered. Nor does it sort: each source is
+ * in order, and watermarks tell the client how far all have come.
  */
 
 import type { ServerResponse } from "node:http";

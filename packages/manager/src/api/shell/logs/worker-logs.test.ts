@@ -67,14 +67,12 @@ describe("worker-logs", () => {
     expect([node.credit, node.isPaused]).to.deep.equal([4 * logMessageCost(LINE), false]);
   });
 
-  it("adds a request to a link that has sent blocks, and ends after the last one", () => {
+  it("adds a request to an open link, and ends after the last one", () => {
     const { logs, receiver } = new Node();
     const endAfter = (message: object) => {
       receiver?.message(encode(message));
       return logs.take().end;
     };
-    expect(logs.add(REQUEST)).to.equal(false);
-    expect(endAfter({ kind: "blocks", blocks: [] })).to.equal(undefined);
     expect(logs.add(REQUEST)).to.equal(true);
     expect(endAfter({ kind: "end" })).to.equal(undefined);
     expect(endAfter({ kind: "end" })).to.deep.equal({ failure: undefined });

@@ -50,7 +50,6 @@ export class WorkerLogStream {
   #takenBytes = 0;
   /** Requests whose end has not been taken. */
   #requests = 1;
-  #nodeKnowsBlocks = false;
   #link: Link | undefined;
   #failure: string | undefined;
   #wake: (() => void) | undefined;
@@ -77,9 +76,9 @@ export class WorkerLogStream {
   /** Makes a further request with `follow` on this link. False if that needs a new link. */
   add(request: LogRequest): boolean {
     const isOpen = this.#requests > 0 && this.#failure === undefined;
-    if (!isOpen || !this.#nodeKnowsBlocks || !request.follow) return false;
+    if (!isOpen || this.#link === undefined || !request.follow) return false;
     this.#requests += 1;
-    this.#link?.send(encode(request));
+    this.#link.send(encode(request));
     return true;
   }
 
@@ -129,7 +128,6 @@ export class WorkerLogStream {
       case "line":
         return void lines.push(message);
       case "blocks":
-        this.#nodeKnowsBlocks = true;
         for (const block of message.blocks) lines.push(block);
         return undefined;
       case "end":

@@ -2,7 +2,6 @@
 
 import { badRequest } from "@skein/common/api/api-error";
 import { isTruthyParameter, parseObjectVersion } from "@skein/common/api/query";
-import { isDryRunRoute } from "@skein/common/api/routes";
 import { formatLabelFault, listLabelFaults } from "@skein/common/model/labels/check";
 import { empty, json, jsonList, orThrow, typedJson } from "@skein/common/system/http/reply";
 import { nodeName } from "../../../store/node-name.ts";
@@ -28,7 +27,6 @@ import { resolveConfig, resolveNode, resolveTask } from "../../resolve.ts";
 import { buildNodeMessages } from "../../status/node-message.ts";
 import { listTasks, TASK_FILTERS } from "../../tasks.ts";
 import { checkVolumeLabels } from "../../volumes/node-labels.ts";
-import { claimRestoredCopy } from "../../volumes/shell/claim.ts";
 import type { ApiBackend } from "../backend.ts";
 import { type ApiHandler, idempotentWrite, linearizable, proposeWrite } from "../handler.ts";
 import { getParameter, jsonBody, readFilters } from "../request.ts";
@@ -55,13 +53,7 @@ const nodeUpdate = idempotentWrite(
     const node = orThrow(resolveNode(backend.view, request.subject));
     const command = orThrow(buildNodeUpdate(node, body, version, getManagers(backend)));
     const userAgent = request.headers["user-agent"];
-    const { restored, warnings } = orThrow(
-      checkVolumeLabels(backend.view, node, command, userAgent),
-    );
-    if (restored !== undefined)
-      return isDryRunRoute(request.route)
-        ? empty()
-        : claimRestoredCopy(backend, request, node, restored);
+    const warnings = orThrow(checkVolumeLabels(node, command, userAgent));
 
     const isPromotion = command.spec.role === "manager" && !isCurrentManager(node);
     const unchecked = isPromotion ? orThrow(await checkPromotion(backend, node)) : [];

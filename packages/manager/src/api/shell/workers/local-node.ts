@@ -191,7 +191,6 @@ export async function findStandaloneContainer(
   const hasPrefix = ({ row }: StandaloneContainerRow): boolean => row.Id.startsWith(wanted);
   const isWholeId = wanted.length >= EXEC_ID_CONTAINER_DIGITS;
 
-  // A worker of 0.16.0 ignores `reference`, and lists all its containers.
   const query = new URLSearchParams({ all: "1", reference: wanted });
   // Every request about a container asks this node, so the link to it stays open.
   const own = await listOnNodes(backend, [backend.config.nodeId], query, pollNode);

@@ -27,7 +27,7 @@ export const claimHandler = skeinHandler("claim the volume", ["node"], (backend,
 });
 
 /** Makes tasks wait for the copy, even if it has no files. Repeating it changes nothing. */
-export async function claimRestoredCopy(
+async function claimRestoredCopy(
   backend: ApiBackend,
   request: ApiRequest,
   node: Node,

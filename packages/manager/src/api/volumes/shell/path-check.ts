@@ -8,6 +8,5 @@ import { askForPaths } from "./ask-paths.ts";
 export const pathCheckHandler = skeinHandler("check the paths", [], async (backend, request) =>
   typedJson<"POST /skein/v1/paths/check">({
     Nodes: await askForPaths(backend, orThrow(readPathCheck(orThrow(jsonBody(request))))),
-    AcceptsMounts: true,
   }),
 );

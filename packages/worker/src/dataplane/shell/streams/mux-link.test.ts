@@ -39,12 +39,9 @@ function listFrames(messages: readonly Uint8Array[]): readonly StreamFrame[] {
 }
 
 describe("MuxLink", () => {
-  it("announces what a node of 0.16.0 waits for, and marks once the peer runs", async () => {
+  it("announces itself, and marks once the peer runs", async () => {
     const { mux, sent, announcement } = await open();
-    expect(listFrames(announcement)).to.deep.equal([
-      { kind: "accepted" },
-      { kind: "window", bytes: 2 },
-    ]);
+    expect(listFrames(announcement)).to.deep.equal([{ kind: "window", bytes: 0 }]);
     for (const bytes of announcement) mux.message(bytes);
     expect(listFrames(await sent())).to.deep.equal([{ kind: "mark" }]);
   });

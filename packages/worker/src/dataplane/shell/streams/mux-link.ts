@@ -36,9 +36,6 @@ export interface MuxEvents {
   serverError?(task: TaskId): void;
 }
 
-/** Tells a node of 0.16.0 that this end reads the frames `reuse` and `limit`, and marks. */
-const STREAM_FEATURE_LEVEL = 2;
-
 export class MuxLink {
   /** The other end has called `retire`. */
   isRetiring = false;
@@ -67,9 +64,8 @@ export class MuxLink {
     this.#clock = clock;
     this.#link = link;
     this.#events = events;
-    // A node of 0.16.0 waits for these two before it sends batches or uses those frames.
-    this.send(0, { kind: "accepted" });
-    this.send(0, { kind: "window", bytes: STREAM_FEATURE_LEVEL });
+    // This tells the peer that this end runs, so that it sends its first mark.
+    this.send(0, { kind: "window", bytes: 0 });
   }
 
   add(stream: number, receiver: StreamReceiver): void {
@@ -151,7 +147,7 @@ export class MuxLink {
     this.send(0, { kind: "refused", code: "draining", reason: task });
   }
 
-  /** Says that the peer's task has answered with 5xx. A node of 0.16.0 ignores it. */
+  /** Says that the peer's task has answered with 5xx. */
   reportError(task: TaskId): void {
     this.send(0, { kind: "refused", code: "unreachable", reason: task });
   }
