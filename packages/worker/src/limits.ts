@@ -16,6 +16,8 @@ export const BACKEND_WAIT_MS = 5000;
 export const BUSY_BACKEND_WAIT_MS = 60_000;
 /** Connections of a port that wait for a task in rotation. Further ones are reset. */
 export const PORT_WAITING_MAX = 2000;
+/** Clients that start together after such a wait: half of the backlog that many servers have. */
+export const RELEASE_WINDOW_MAX = 64;
 /** Pause between attempts to open a port that could not be opened. */
 export const LISTEN_RETRY_MS = 2000;
 /** The idle timeout on a withdrawn socket. Closing at once would cross a busy client's request. */

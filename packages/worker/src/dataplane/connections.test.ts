@@ -75,11 +75,27 @@ describe("client connections and a successor", () => {
       port.after(100);
       port.accept(id);
     }
-    const turns = [port.table("new"), ...Array.from({ length: 60 }, () => port.after(GRID))];
-    const connects = turns.map((effects) => effects.filter((it) => /^connect \d+\.1 /.test(it)));
-    expect(Math.max(...connects.map(({ length }) => length))).to.be.at.most(5);
-    const all = Array.from({ length: 200 }, (_, at) => `connect ${at + 1}.1 new`);
-    expect(connects.flat()).to.deep.equal(all);
+    const first = [1, 2, 3, 4].map((id) => `connect ${id}.1 new`);
+    expect(port.table("new")).to.deep.equal(first);
+    expect(port.connections.counts()).to.include({ waiting: 196, connecting: 4 });
+
+    port.connections.connected(port.now, 1, 1);
+    port.connections.closed(port.now, 5);
+    expect(port.text(port.connections.closed(port.now, 1))).to.deep.equal(["connect 6.1 new"]);
+  });
+
+  it("are held once if they are requests, also behind a slow attempt", () => {
+    const ask = (port: Port): readonly string[] => {
+      const client = { id: 2, publishedPort: 80, request: { host: "a", target: "/" } };
+      return port.text(port.connections.begin(port.now, client));
+    };
+    const waiting = restart();
+    expect(ask(waiting)).to.deep.equal(["hold 2"]);
+    expect(waiting.after(1000)).to.deep.equal([]);
+
+    const slow = new Port("a");
+    expect(ask(slow)).to.deep.equal(["connect 2.1 a"]);
+    expect(slow.after(CONNECT_HEDGE_DELAY_MS + GRID)).to.deep.equal(["hold 2"]);
   });
 
   it("go to it at once if they are few", () => {
@@ -132,7 +148,7 @@ describe("client connections", () => {
       port.accept(id);
       port.connections.connected(port.now, id, 1);
       expect(port.text(port.connections.unsent(port.now, id))).to.deep.equal([`connect ${id}.2 a`]);
-      port.connections.closed(id);
+      port.connections.closed(port.now, id);
     }
     expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
     expect(port.balancer.counts(port.now).ejected).to.equal(0);
@@ -144,7 +160,7 @@ describe("client connections", () => {
     expect(port.accept(1)).to.deep.equal(["connect 1.1 a"]);
     expect(port.text(port.connections.connected(port.now, 1, 1))).to.deep.equal(["pipe 1.1"]);
     expect(port.connections.counts().active).to.equal(1);
-    expect(port.connections.closed(1)).to.deep.equal([]);
+    expect(port.connections.closed(port.now, 1)).to.deep.equal([]);
     expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
   });
 
@@ -278,7 +294,7 @@ describe("client connections", () => {
   it("aborts the attempt of a client that left", () => {
     const port = new Port("a");
     port.accept(1);
-    expect(port.text(port.connections.closed(1))).to.deep.equal(["abort 1.1"]);
+    expect(port.text(port.connections.closed(port.now, 1))).to.deep.equal(["abort 1.1"]);
     expect(port.connections.connected(port.now, 1, 1)).to.deep.equal([]);
     expect(port.connections.wakeAt()).to.equal(undefined);
   });
@@ -290,7 +306,7 @@ describe("client connections", () => {
       port.connections.connected(port.now, id, 1);
     }
     expect(port.accept(0)).to.deep.equal(["reject 0 port 80 has too many connections"]);
-    port.connections.closed(1);
+    port.connections.closed(port.now, 1);
     expect(port.accept(PORT_CONNECTIONS_MAX + 1)).to.have.lengthOf(1);
     expect(port.meters.list()[0]?.rejected).to.equal(1);
   });
@@ -405,14 +421,14 @@ function soak(events: readonly (readonly [number, number])[]): void {
       if (effects.length > 0) hedged.add(id);
       take(effects);
     } else if (what === 8) port.connections.stopConnecting(id);
-    else port.connections.closed(id);
+    else port.connections.closed(port.now, id);
   }
   for (const task of ["a", "b", "c"].map(taskId)) {
     const ids = Array.from({ length: accepted }, (_, at) => at + 1);
     const served = ids.filter((id) => port.connections.serving(id) === task);
     expect(port.balancer.load(task), task).to.equal(served.length);
   }
-  for (let id = 1; id <= accepted; id += 1) port.connections.closed(id);
+  for (let id = 1; id <= accepted; id += 1) port.connections.closed(port.now, id);
   expect(port.connections.counts()).to.deep.equal({ waiting: 0, connecting: 0, active: 0 });
   expect(port.connections.wakeAt()).to.equal(undefined);
 }
@@ -481,6 +497,7 @@ class Port {
   text(effects: readonly ConnectionEffect[]): readonly string[] {
     return effects.map((effect) => {
       if (effect.kind === "reject") return `reject ${effect.id} ${effect.reason}`;
+      if (effect.kind === "hold") return `hold ${effect.id}`;
       const name = `${effect.kind} ${effect.id}.${effect.attempt}`;
       const local = effect.kind === "connect" && effect.target.kind === "local";
       return local ? `${name} ${effect.target.address}` : name;

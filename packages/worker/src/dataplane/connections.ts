@@ -22,12 +22,11 @@
  * C7. A request of which no byte reached its task (`unsent`) starts again, and that is no retry.
  * C8. A request that went out with a ping, to a node that never answered, moves outside the budget
  *     (`isFree`). Had it waited for the ping, it would have cost nothing either.
+ * C9. A unit that has waited starts its next round only in its turn (release.ts).
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
 import {
-  BACKEND_WAIT_MS,
-  BUSY_BACKEND_WAIT_MS,
   CONNECT_HEDGE_DELAY_MS,
   CONNECT_TIMEOUT_MS,
   PORT_CONNECTIONS_MAX,
@@ -43,9 +42,10 @@ import {
   isRaceDue,
   isTimeoutDue,
   type PendingConnection,
-  planTurn,
+  planWaitEnd,
   recordConnectTime,
 } from "./pending-connection.ts";
+import { RELEASE_TICK_MS, Release } from "./release.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { RouteUsageTable } from "./route-usage.ts";
 import type { ServiceCounter, ServiceCounters } from "./service-counters.ts";
@@ -88,6 +88,8 @@ export type ConnectionEffect =
       readonly asProxy: boolean;
     }
   | { readonly kind: "abort"; readonly id: number; readonly attempt: number }
+  /** A request gets no task at once, so the shell holds its body and watches its client. */
+  | { readonly kind: "hold"; readonly id: number }
   /** Relay bytes between the client and the backend that responded. */
   | { readonly kind: "pipe"; readonly id: number; readonly attempt: number }
   | {
@@ -132,7 +134,8 @@ export class ProxyConnections {
   readonly #overdue = new DeadlineQueue<string>(CONNECT_TIMEOUT_MS - CONNECT_HEDGE_DELAY_MS);
   readonly #waiting = new DeadlineQueue<number>(BACKEND_RETRY_MS);
   /** Waiting clients whose route has a task again, until it is their turn. */
-  readonly #turns = new DeadlineQueue<number>(GRID_MS);
+  readonly #releases = new Map<RouteKey, Release<PendingConnection>>();
+  #releaseTickAt: Instant | undefined;
   #racing = 0;
 
   constructor(balancer: Balancer, counters: ServiceCounters, resolve: BackendResolver) {
@@ -170,7 +173,8 @@ export class ProxyConnections {
       if (slow < attempt) this.#balancer.failed(slowTask, now);
     }
     const losers = this.#losers(pending, attempt);
-    this.#endActive(id); // C6
+    this.#endActive(now, id); // C6
+    this.#findRelease(pending.route)?.connected(now, pending);
     this.#settle(pending);
     const { route, client, retries } = pending;
     const usage = this.#usage.get(route);
@@ -218,9 +222,11 @@ export class ProxyConnections {
   }
 
   /** The client disconnected, or its request is complete. */
-  closed(id: number): readonly ConnectionEffect[] {
-    this.#endActive(id);
-    return this.stopConnecting(id);
+  closed(now: Instant, id: number): readonly ConnectionEffect[] {
+    const route = this.#endActive(now, id)?.route;
+    const aborts = this.stopConnecting(id);
+    const release = route === undefined ? undefined : this.#findRelease(route);
+    return release === undefined ? aborts : [...aborts, ...this.#startTurns(now, release)];
   }
 
   /** Aborts the attempts of a client. An active request keeps its task. */
@@ -234,7 +240,7 @@ export class ProxyConnections {
 
   /** The backend failed before the client got a byte from it, and the request is retryable. */
   lost(now: Instant, id: number, isFree = false): readonly ConnectionEffect[] {
-    const active = this.#endActive(id);
+    const active = this.#endActive(now, id);
     if (active === undefined) return [];
     this.#balancer.failed(active.task, now);
     if (this.#pending.get(id) !== undefined) return []; // Its hedge goes on as a retry.
@@ -244,13 +250,13 @@ export class ProxyConnections {
 
   /** C7. The task has not failed, so it may be chosen again. */
   unsent(now: Instant, id: number): readonly ConnectionEffect[] {
-    const active = this.#endActive(id);
+    const active = this.#endActive(now, id);
     return active === undefined ? [] : this.#enqueue(now, this.#reopen(id, active));
   }
 
   /** The task lacks the requested file, so the request starts again for the other version. */
   missed(now: Instant, id: number): readonly ConnectionEffect[] {
-    const active = this.#endActive(id);
+    const active = this.#endActive(now, id);
     if (active === undefined) return [];
     const client = { ...active.client, missedAt: active.task };
     const aborts = this.stopConnecting(id);
@@ -274,8 +280,7 @@ export class ProxyConnections {
       const isSlow = pending.task === undefined && hasAttemptInFlight(pending);
       if (isSlow) effects.push(...this.#next(now, pending));
     }
-    // Iterates over a copy, because a client that must keep waiting is appended again.
-    for (const id of this.#waiting.all()) effects.push(...this.#newRound(now, id));
+    effects.push(...this.#newRounds(now, this.#waiting.all()));
     this.#usage.forgetAllUnused();
     return effects;
   }
@@ -284,19 +289,21 @@ export class ProxyConnections {
     const effects: ConnectionEffect[] = [];
     for (const key of this.#overdue.take(now)) effects.push(...this.#timedOut(now, key));
     for (const id of this.#races.take(now)) effects.push(...this.#overtake(now, id));
-    for (const id of this.#waiting.take(now)) effects.push(...this.#newRound(now, id));
-    for (const id of this.#turns.take(now)) effects.push(...this.#newRound(now, id));
+    if (now >= (this.#releaseTickAt ?? Infinity)) effects.push(...this.#tickReleases(now));
+    effects.push(...this.#newRounds(now, this.#waiting.take(now)));
     return effects;
   }
 
   wakeAt(): Instant | undefined {
     const tries = earliest(this.#races.first(), this.#overdue.first());
-    const at = earliest(tries, earliest(this.#waiting.first(), this.#turns.first()));
+    const tickAt = this.#releases.size > 0 ? this.#releaseTickAt : undefined;
+    const at = earliest(tries, earliest(this.#waiting.first(), tickAt));
     return at === undefined ? undefined : instant(Math.ceil(at / GRID_MS) * GRID_MS);
   }
 
   counts(): { readonly waiting: number; readonly connecting: number; readonly active: number } {
-    const waiting = this.#waiting.size() + this.#turns.size();
+    let waiting = this.#waiting.size();
+    for (const release of this.#releases.values()) waiting += release.size;
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
   }
 
@@ -372,14 +379,15 @@ export class ProxyConnections {
       return [];
     }
     this.#overdue.put(`${id}.${pending.attempt}`, now);
+    const hold = this.#hold(pending);
     if (pending.slow === undefined) {
-      if (this.#racing >= RACES_MAX) return [];
+      if (this.#racing >= RACES_MAX) return hold;
       pending.slow = new Map();
       this.#racing += 1;
     }
     pending.slow.set(pending.attempt, pending.task);
     pending.task = undefined;
-    return this.#next(now, pending);
+    return [...this.#next(now, pending), ...hold];
   }
 
   #timedOut(now: Instant, key: string): readonly ConnectionEffect[] {
@@ -431,18 +439,25 @@ export class ProxyConnections {
     if (this.#active.get(pending.id) !== undefined) return this.stopConnecting(pending.id); // C6
     const usage = this.#usage.get(pending.route);
     usage.downSince ??= now;
-    const route = this.#balancer.route(pending.route);
-    const waitMs = route?.backends[0]?.suspect === "busy" ? BUSY_BACKEND_WAIT_MS : BACKEND_WAIT_MS;
-    const until = Math.max(later(usage.downSince, waitMs), route?.wait?.until ?? 0);
-    const isExpired = now >= until || usage.waiting >= PORT_WAITING_MAX;
-    if (isExpired) return this.#rejectUnavailable(pending);
-    pending.tried = undefined;
-    pending.last = undefined;
-    pending.waits = true;
-    if (route?.backends.length === 0) pending.turnAfterMs ??= planTurn(now, usage);
-    usage.waiting += 1;
+    const until = planWaitEnd(usage.downSince, this.#balancer.route(pending.route));
+    if (now >= until || usage.waiting >= PORT_WAITING_MAX) return this.#rejectUnavailable(pending);
+    this.#leaveRelease(pending);
+    this.#enterWaiting(pending);
     this.#waiting.put(pending.id, now);
-    return [];
+    return this.#hold(pending);
+  }
+
+  #hold(pending: PendingConnection): readonly ConnectionEffect[] {
+    if (pending.isHeld || pending.client.request === undefined) return [];
+    pending.isHeld = true;
+    return [{ kind: "hold", id: pending.id }];
+  }
+
+  /** Ids follow the order of arrival, which the rounds have mixed up. */
+  #newRounds(now: Instant, ids: readonly number[]): readonly ConnectionEffect[] {
+    const effects = ids.toSorted((a, b) => a - b).flatMap((id) => this.#newRound(now, id));
+    for (const release of this.#releases.values()) effects.push(...this.#startTurns(now, release));
+    return effects;
   }
 
   #newRound(now: Instant, id: number): readonly ConnectionEffect[] {
@@ -450,17 +465,55 @@ export class ProxyConnections {
     if (pending === undefined) return [];
     const route = this.#balancer.route(pending.route);
     if (route === undefined) return this.#rejectUnavailable(pending);
-    if (pending.turnAfterMs !== undefined && route.backends.length > 0) {
-      pending.turnAt = now + pending.turnAfterMs;
-      pending.turnAfterMs = undefined;
+    if (route.backends.length === 0) {
+      this.#leaveWaiting(pending);
+      return this.#wait(now, pending);
     }
-    if (pending.turnAt >= now + GRID_MS) {
-      this.#waiting.delete(id);
-      this.#turns.put(id, now);
-      return [];
+
+    if (this.#releases.size === 0) this.#releaseTickAt = later(now, RELEASE_TICK_MS);
+    const release = this.#releases.get(route.key) ?? new Release(now);
+    this.#releases.set(route.key, release);
+    this.#waiting.delete(id);
+    release.add(pending); // C9
+    return [];
+  }
+
+  #startTurns(now: Instant, release: Release<PendingConnection>): readonly ConnectionEffect[] {
+    const effects: ConnectionEffect[] = [];
+    for (let pending = release.takeNext(); pending; pending = release.takeNext()) {
+      this.#leaveWaiting(pending);
+      effects.push(...this.#next(now, pending));
     }
-    this.#leaveWaiting(pending);
-    return this.#next(now, pending);
+    return effects;
+  }
+
+  #tickReleases(now: Instant): readonly ConnectionEffect[] {
+    // A timer fires a little late, and must not make the next tick miss its place on the grid.
+    this.#releaseTickAt = instant(now - (now % GRID_MS) + RELEASE_TICK_MS);
+    const effects: ConnectionEffect[] = [];
+    for (const [key, release] of this.#releases) {
+      for (const pending of release.tick(now)) {
+        effects.push(...this.#losers(pending, undefined));
+        this.#forgetAttempts(pending);
+        this.#enterWaiting(pending);
+      }
+      const { downSince } = this.#usage.get(key);
+      if (downSince === undefined || now < planWaitEnd(downSince, this.#balancer.route(key)))
+        continue;
+      for (const queued of release.listQueued()) effects.push(...this.#rejectUnavailable(queued));
+    }
+    return effects;
+  }
+
+  /** Spares the lookup while no client has waited. */
+  #findRelease(route: RouteKey): Release<PendingConnection> | undefined {
+    return this.#releases.size === 0 ? undefined : this.#releases.get(route);
+  }
+
+  #leaveRelease(pending: PendingConnection): void {
+    const release = this.#findRelease(pending.route);
+    release?.remove(pending);
+    if (release?.isOver() === true) this.#releases.delete(pending.route);
   }
 
   #rejectUnavailable(pending: PendingConnection): readonly ConnectionEffect[] {
@@ -473,29 +526,43 @@ export class ProxyConnections {
 
   #settle(pending: PendingConnection): void {
     this.#pending.delete(pending.id);
-    this.#races.delete(pending.id);
     this.#leaveWaiting(pending);
+    this.#leaveRelease(pending);
+    this.#forgetAttempts(pending);
+    this.#usage.get(pending.route).pending -= 1;
+    this.#usage.forgetUnused(pending.route);
+  }
+
+  #forgetAttempts(pending: PendingConnection): void {
+    this.#races.delete(pending.id);
     if (pending.slow !== undefined) {
       this.#racing -= 1;
       for (const attempt of pending.slow.keys()) this.#overdue.delete(`${pending.id}.${attempt}`);
     }
     if (this.#overdue.size() > 0) this.#overdue.delete(`${pending.id}.${pending.attempt}`);
-    this.#usage.get(pending.route).pending -= 1;
-    this.#usage.forgetUnused(pending.route);
+    pending.slow = undefined;
+    pending.task = undefined;
+  }
+
+  #enterWaiting(pending: PendingConnection): void {
+    pending.tried = undefined;
+    pending.last = undefined;
+    pending.waits = true;
+    this.#usage.get(pending.route).waiting += 1;
   }
 
   #leaveWaiting(pending: PendingConnection): void {
     if (!pending.waits) return;
     pending.waits = false;
     this.#waiting.delete(pending.id);
-    this.#turns.delete(pending.id);
     this.#usage.get(pending.route).waiting -= 1;
   }
 
-  #endActive(id: number): Active | undefined {
+  #endActive(now: Instant, id: number): Active | undefined {
     const active = this.#active.get(id);
     if (active === undefined) return undefined;
     this.#active.delete(id);
+    this.#findRelease(active.route)?.ended(now, id);
     this.#balancer.count(active.task, active.isRequest, -1);
     this.#usage.get(active.route).active -= 1;
     this.#usage.forgetUnused(active.route);

@@ -224,9 +224,8 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#connections.connected(now, input.id, input.attempt);
       case "connect-failed":
         return this.#connectFailed(now, input.id, input.attempt);
-      case "closed":
       case "upgraded":
-        return this.#connections[input.kind](input.id);
+        return this.#connections.upgraded(input.id);
       case "cancel-hedge":
         return this.#connections.stopConnecting(input.id);
       case "lost":
@@ -234,6 +233,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
         return this.#move(now, input);
       case "server-error":
         return this.#serverError(input.taskId);
+      case "closed":
       case "unsent":
       case "missed":
         return this.#connections[input.kind](now, input.id);

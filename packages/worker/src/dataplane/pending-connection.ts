@@ -3,18 +3,19 @@ import type { TaskId } from "@skein/common/ids";
 import type { Transport } from "@skein/common/model/routes";
 import { addDelaySample, createRecentMax, recentMaxMs } from "@skein/common/recent-max";
 import type { Instant } from "@skein/common/time";
-import { CONNECT_HEDGE_DELAY_MS, CONNECT_TIMEOUT_MS } from "../limits.ts";
-import type { ClientInfo, RouteKey } from "./balancer.ts";
+import {
+  BACKEND_WAIT_MS,
+  BUSY_BACKEND_WAIT_MS,
+  CONNECT_HEDGE_DELAY_MS,
+  CONNECT_TIMEOUT_MS,
+} from "../limits.ts";
+import type { ClientInfo, PortRoute, RouteKey } from "./balancer.ts";
 import type { RouteUsage } from "./route-usage.ts";
 
 /** The longest timeout of a connection attempt, to which it grows while a route is slow. */
 export const CONNECT_TIMEOUT_MS_MAX = 4000;
 /** How long a slow connection lengthens the deadlines of its route. */
 export const CONNECT_SLOW_WINDOW_MS = 10_000;
-/** Waiting clients go to a new task this many times faster than they came. */
-const CATCH_UP_SPEED = 10;
-/** The longest pause between two of them, so that a few clients hardly wait. */
-const TURN_MS_MAX = 6;
 
 /** A client's connection or request. `id` is new for every connection, request and stream. */
 export interface ClientRequest extends ClientInfo {
@@ -46,9 +47,8 @@ export interface PendingConnection {
   /** Earlier attempts that are still in progress. */
   slow: Map<number, TaskId> | undefined;
   waits: boolean;
-  /** Set while the route has no task: how long after the next task's arrival its turn comes. */
-  turnAfterMs: number | undefined;
-  turnAt: number;
+  /** The shell has been told that the request waits. */
+  isHeld: boolean;
 }
 
 /** Lists each field, because an object spread would double the cost. Runs for every request. */
@@ -70,8 +70,7 @@ export function createPendingConnection(
     retries: 0,
     slow: undefined,
     waits: false,
-    turnAfterMs: undefined,
-    turnAt: 0,
+    isHeld: false,
   };
 }
 
@@ -119,10 +118,8 @@ function slowestMs(now: Instant, { connectTimes }: RouteUsage): number {
   return connectTimes === undefined ? 0 : recentMaxMs(connectTimes, now);
 }
 
-/**
- * Clients that have waited go to a new task in the order of their arrival, and not all at once. A
- * full accept queue drops connections silently, and their retransmissions would collide again.
- */
-export function planTurn(now: Instant, { downSince = now, waiting }: RouteUsage): number {
-  return Math.min((now - downSince) / CATCH_UP_SPEED, waiting * TURN_MS_MAX);
+/** When the route's waiting clients are rejected, if its outage began at `downSince`. */
+export function planWaitEnd(downSince: Instant, route: PortRoute | undefined): number {
+  const waitMs = route?.backends[0]?.suspect === "busy" ? BUSY_BACKEND_WAIT_MS : BACKEND_WAIT_MS;
+  return Math.max(downSince + waitMs, route?.wait?.until ?? 0);
 }

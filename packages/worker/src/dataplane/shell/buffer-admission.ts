@@ -22,7 +22,7 @@ const RESPONSE_BYTES = 256 * 1024;
 
 export interface Application {
   readonly input: { readonly kind: "asked" } & ClientRequest;
-  readonly applicant: Pick<BackendRequester, "reject">;
+  readonly applicant: Pick<BackendRequester, "hold" | "reject">;
   /** Learns when the wait here is over. A request that the node refuses is no evidence. */
   readonly watch?: Record<"routed" | "asked", (route: RouteKey) => void>;
   /** A wait here does not count against the task's time to respond. */
@@ -95,7 +95,7 @@ export class AdmissionTicket {
   apply(): void {
     if (this.#buffers.gate.admits(this.service)) return this.#pace();
 
-    const { earlyBytes } = this.#application;
+    const { earlyBytes, applicant } = this.#application;
     const reason = `the clients of ${this.service} have used up this node's buffers`;
     this.#cancelWait = this.#buffers.wait(this.service, {
       places: earlyBytes,
@@ -104,6 +104,7 @@ export class AdmissionTicket {
       },
       refused: () => this.#reject(reason),
     });
+    applicant.hold?.();
   }
 
   /** The pacer lets the request start after a wait. */

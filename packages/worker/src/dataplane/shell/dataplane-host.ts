@@ -302,6 +302,8 @@ export class DataPlaneHost {
         return this.#ingress.requester(effect.id)?.connect(effect);
       case "abort":
         return this.#ingress.requester(effect.id)?.abort(effect.attempt);
+      case "hold":
+        return this.#ingress.requester(effect.id)?.hold?.();
       case "pipe":
         return this.#ingress.requester(effect.id)?.pipe(effect.attempt);
       case "reject":

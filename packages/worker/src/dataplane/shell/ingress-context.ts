@@ -83,6 +83,10 @@ export interface ExchangeOwner {
   setService(service: string): void;
   /** The request's body has moved on, so the current timeout starts again. */
   restartTimeout(): void;
+  /** The request waits for a task, so no pipelined request may hide the client's close. */
+  watchClient(): void;
+  /** True if the connection closes after the response, whatever the request says. */
+  isLastRequest(): boolean;
   /** The response is complete. */
   done(keep: boolean): void;
   /** Sends a response that the ingress generates itself. */

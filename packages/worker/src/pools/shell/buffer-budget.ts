@@ -8,14 +8,17 @@ import {
 } from "../buffer-allowance.ts";
 import { BUFFER_WAIT_MS_MAX } from "../limits.ts";
 import type { PoolMonitor } from "../pool-monitor.ts";
+import { SharedPool } from "../shared-pool.ts";
 import { type GatedWork, PoolGate } from "./pool-gate.ts";
 
 /** About the memory of a request or a connection that waits. */
 export const WAITING_BYTES = 6 * 1024;
 /** Bytes are charged in these units, so that a small response costs no bookkeeping. */
-const UNIT_BYTES = 2048;
+export const UNIT_BYTES = 2048;
 /** Work that has waited holds this much for a moment, or all of it would start at once. */
 const DEPOSIT = { bytes: 64 * 1024, ms: 100 };
+/** The share of the budget for bodies without a task. The rest keeps other requests going. */
+const BODIES_SHARE = 2 / 3;
 
 export interface BufferBudgetOptions {
   readonly limit: number;
@@ -33,13 +36,18 @@ interface Account {
 
 export class BufferBudget {
   readonly gate: PoolGate;
+  /** Bodies without a task. They count in the pool of `gate` too. */
+  readonly bodies: SharedPool;
   readonly #clock: Clock;
+  readonly #monitor: PoolMonitor;
   /** The services that have an open meter. */
   readonly #accounts = new Map<string, Account>();
 
   constructor(options: BufferBudgetOptions) {
     const { limit, clock } = options;
     this.#clock = clock;
+    this.#monitor = options.monitor;
+    this.bodies = new SharedPool(Math.floor(limit * BODIES_SHARE));
     // Open connections can overdraw the pool. That must not stop a service that holds little.
     const limits = { freeMin: limit / 256, waitMsMax: BUFFER_WAIT_MS_MAX, waitingMax: limit / 4 };
     this.gate = new PoolGate({ name: "buffers", ...limits, ...options });
@@ -47,6 +55,13 @@ export class BufferBudget {
 
   getAllowance(service: string): Allowance {
     return this.#accounts.get(service)?.allowance ?? FULL_ALLOWANCE;
+  }
+
+  /** False if a further body of the service must be refused. That is reported as a shortage. */
+  admitsBody(service: string): boolean {
+    if (this.bodies.hasRoom(service)) return true;
+    this.#monitor.record(this.#clock.now(), "buffers", this.bodies);
+    return false;
   }
 
   /** For work that the gate does not admit now. Returns a function that cancels the wait. */

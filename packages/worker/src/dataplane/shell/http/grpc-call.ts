@@ -6,6 +6,7 @@
 
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from "node:http2";
 import { HTTP_REPLAY_BYTES_MAX } from "../../../limits.ts";
+import { BodyMeter } from "../../../pools/shell/body-meter.ts";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import { findAddressRefusal } from "../../allowed-clients.ts";
 import type { RequestHead } from "../../http/http-head.ts";
@@ -40,6 +41,7 @@ import {
   type ConnectEffect,
   type RejectEffect,
 } from "../upstream.ts";
+import { NO_ROOM_TO_WAIT } from "./body-buffer.ts";
 import { isSentInFull } from "./http2-stream-conn.ts";
 import { OVERLOADED } from "./load-shedder.ts";
 import { RequestWatch } from "./request-watch.ts";
@@ -64,6 +66,8 @@ export class GrpcCall implements BackendRequester {
   readonly #id: number;
   readonly #startedAt = performance.now();
   readonly #meter = new BufferMeter();
+  /** Counts the request's messages while the call waits for a task. */
+  #waiting: BodyMeter | undefined;
   #ticket: AdmissionTicket | undefined;
   #service = "";
   #admitted: AdmittedRequest | undefined;
@@ -165,6 +169,21 @@ export class GrpcCall implements BackendRequester {
     this.#ticket.apply();
   }
 
+  hold(): void {
+    if (this.#isOver || this.#waiting !== undefined) return;
+    this.#waiting = new BodyMeter(this.#context.buffers, this.#service);
+    this.#countWaiting(this.#waiting);
+  }
+
+  /** Short messages are read, so that they count by their size. A paused client has its window. */
+  #countWaiting(meter: BodyMeter): void {
+    const isFull = this.#bytesIn > HTTP_REPLAY_BYTES_MAX;
+    if (isFull) this.#client.pause();
+    else this.#client.resume();
+    if (meter.maybeSet(this.#bytesIn + (isFull ? HTTP2_STREAM_WINDOW_BYTES : 0))) return;
+    this.#respond(buildErrorResponse(503, NO_ROOM_TO_WAIT.cause, NO_ROOM_TO_WAIT.remedy));
+  }
+
   connect(connect: ConnectEffect): void {
     this.#connect = connect;
     this.#service = connect.service;
@@ -225,6 +244,8 @@ export class GrpcCall implements BackendRequester {
     } catch {
       return this.#fail(400, "a header is repeated that must have one value");
     }
+    this.#waiting?.close();
+    this.#waiting = undefined;
     this.#upstream = upstream;
     this.#listen(upstream);
     for (const bytes of this.#replay ?? []) upstream.write(bytes);
@@ -283,6 +304,7 @@ export class GrpcCall implements BackendRequester {
     if (this.#isOver) return;
     this.#bytesIn += bytes.length;
     this.#replay?.push(bytes);
+    if (this.#waiting !== undefined) return this.#countWaiting(this.#waiting);
     if (this.#upstream === undefined) return void this.#client.pause();
     if (this.#bytesIn > HTTP_REPLAY_BYTES_MAX) this.#replay = undefined;
     if (this.#upstream.writable && !this.#upstream.write(bytes)) this.#client.pause();
@@ -375,6 +397,7 @@ export class GrpcCall implements BackendRequester {
     this.#watch.close(this.#status);
     this.#attempts.abortAll();
     this.#ticket?.close();
+    this.#waiting?.close();
     context.forget(this.#id);
     context.submit({ kind: "closed", id: this.#id });
     if (this.#queuedBytes === 0) this.#log();

@@ -4,6 +4,7 @@ import { getLabelDefault } from "@skein/common/model/labels/read";
 import { HTTP_HEAD_FREE_BYTES, WITHDRAWN_IDLE_MS } from "../../../limits.ts";
 import { FULL_ALLOWANCE } from "../../../pools/buffer-allowance.ts";
 import { findAddressRefusal } from "../../allowed-clients.ts";
+import { GIVING_UP_MS_MIN, isGivingUp } from "../../http/client-end.ts";
 import { toErrorPage, wantsErrorPage } from "../../http/error-page.ts";
 import { parseRequestHead, parseRequestHeadText, type RequestHead } from "../../http/http-head.ts";
 import {
@@ -16,6 +17,7 @@ import { selectOwnResponseHeaders, setResponseHeaders } from "../../http/label-r
 import { HeadBuffer, HeadReservation } from "../../http/large-heads.ts";
 import { HTTP_BODY_LINGER_MS, HTTP_BODY_PAUSE_MS_MAX } from "../../http/limits.ts";
 import { getLingerMs } from "../../http/linger.ts";
+import { wantsUpgrade } from "../../http/upgrade.ts";
 import type { ProxyAddress, ServerAddress } from "../../proxy-header.ts";
 import type { ExchangeOwner, IngressClient, IngressContext } from "../ingress-context.ts";
 import { mayReachTask } from "../passwords/request-gate.ts";
@@ -48,6 +50,10 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   #sending: HttpExchange | undefined;
   /** When the current wait began: for a head, for a response, or for the client's close. */
   #since: number;
+  /** The request that has had to wait for a task, until its response is complete. */
+  #waiting: HttpExchange | undefined;
+  /** Pipelined requests were dropped. Their client sends them again (RFC 9112, 9.3.2). */
+  #dropsRequests = false;
   #ended = false;
   #closing = false;
   /** Added to the wait for the client's close. */
@@ -105,9 +111,19 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     this.#since = this.context.now();
   }
 
+  watchClient(): void {
+    this.#waiting = this.#exchange;
+    this.#hold(this.#unread);
+  }
+
+  isLastRequest(): boolean {
+    return this.#dropsRequests || this.context.isRetired(this.server);
+  }
+
   done(keep: boolean): void {
     const exchange = this.#exchange;
     this.#exchange = undefined;
+    this.#waiting = undefined;
     this.restartTimeout();
     if (this.#isQueued()) this.#sending = exchange;
     else this.#log(exchange);
@@ -122,7 +138,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const method = exchange?.head.method ?? "GET";
     // The connection must close if body bytes remain: they would be parsed as the next request.
     const keep = exchange !== undefined && status !== 400 && !exchange.wantsBody() && !this.#ended;
-    const close = !keep || !isKeepAlive(exchange.head) || this.context.isRetired(this.server);
+    const close = !keep || !isKeepAlive(exchange.head) || this.isLastRequest();
     const explained = this.context.policy.explain(response, exchange?.service ?? "");
     const isPage = exchange !== undefined && wantsErrorPage(response, exchange.head);
     const shown = isPage ? toErrorPage(explained, this.#findPage(exchange, response)) : explained;
@@ -178,6 +194,8 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     if (this.#ended && this.#hasClientLeft(exchange, now)) return this.conn.reset();
     const { answerWithinMs, bufferBodyBytes } = this.context.options(exchange.service);
     const waited = now - this.#since;
+    // This finds the requests that wait for the node's CPU or for a password's check.
+    if (waited >= GIVING_UP_MS_MIN && !exchange.hasTask()) this.watchClient();
     const isStalled = exchange.awaitsBody() && waited > HTTP_BODY_PAUSE_MS_MAX;
     if (isStalled && bufferBodyBytes !== 0) return exchange.timedOut();
     if (exchange.wantsBody() || !exchange.awaitsResponse()) return;
@@ -238,7 +256,7 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   }
 
   data(bytes: Buffer): void {
-    if (this.#closing) return;
+    if (this.#closing || this.#dropsRequests) return;
     const exchange = this.#exchange;
     if (this.#isBetweenRequests()) {
       if (this.#unread.length === 0) this.restartTimeout();
@@ -277,7 +295,18 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
   /** Holds pipelined requests. Reading goes on behind short ones, to notice the client's end. */
   #hold(unread: Buffer): void {
     this.#unread = unread;
-    if (unread.length > HTTP_HEAD_FREE_BYTES) this.conn.pause();
+    if (unread.length <= HTTP_HEAD_FREE_BYTES) return;
+    if (!this.#mayDropRequests()) return this.conn.pause();
+
+    this.#dropsRequests = true;
+    this.#unread = EMPTY;
+    this.conn.resume();
+  }
+
+  /** The bytes behind an upgrade are no requests, and nobody would send them again. */
+  #mayDropRequests(): boolean {
+    const exchange = this.#waiting;
+    return exchange !== undefined && !exchange.hasTask() && !wantsUpgrade(exchange.head);
   }
 
   #resume(): void {
@@ -344,9 +373,20 @@ export class HttpConnection implements IngressClient, ExchangeOwner, ConnEvents 
     const exchange = this.#exchange;
     if (this.#isBetweenRequests()) return this.#closeGracefully();
     if (exchange?.wantsBody() === true && !exchange.hasResponseBegun()) return this.conn.reset();
+    if (exchange !== undefined && this.#hasGivenUp(exchange)) return this.conn.reset();
     exchange?.watch.clientLeft();
     this.restartTimeout();
     this.#seenOut = this.conn.bytesWritten;
+  }
+
+  /** A service that sets `skein.half-close-timeout` expects half-closes, and gets that time. */
+  #hasGivenUp(exchange: HttpExchange): boolean {
+    const { context, server } = this;
+    const quietMs = context.now() - this.#since;
+    const end = { hasTask: exchange.hasTask(), quietMs, wasUnread: exchange.wasUnread() };
+    if (!isGivingUp(end)) return false;
+    const service = context.shedder.findService(server.port, exchange.head);
+    return context.options(service).halfCloseTimeoutMs === undefined;
   }
 
   closed(): void {

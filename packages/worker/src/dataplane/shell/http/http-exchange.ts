@@ -160,7 +160,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   #requestBackend(): void {
     const { context, server, conn, pacer } = this.#owner;
     const { host, target, fields, framing } = this.head;
-    if (this.#body.maybeBuffer()) return;
+    if (this.#body.maybeDelay()) return;
 
     const input = {
       kind: "asked",
@@ -216,6 +216,20 @@ export class HttpExchange implements BackendRequester, ConnEvents {
   /** True from the start of buffering to the start of the response. */
   isBuffered(): boolean {
     return this.#body.isBuffered() && !this.hasResponseBegun();
+  }
+
+  hasTask(): boolean {
+    return this.#upstream !== undefined || this.hasResponseBegun();
+  }
+
+  wasUnread(): boolean {
+    return this.#body.wasUnread();
+  }
+
+  hold(): void {
+    if (this.#over || this.hasTask()) return;
+    this.#owner.watchClient();
+    this.#body.hold(this.service);
   }
 
   connect(connect: ConnectEffect): void {
@@ -389,7 +403,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
     this.#respondedAt = this.#owner.context.now();
     this.hasLength = head.framing.kind === "length";
     this.#body.dropReplay();
-    const isLast = !isKeepAlive(this.head) || this.#owner.context.isRetired(this.#owner.server);
+    const isLast = !isKeepAlive(this.head) || this.#owner.isLastRequest();
     // The rest of a refused body is not forwarded, so no request can follow it.
     const isRefused = head.status >= 300 && this.wantsBody();
     this.#closes = isLast || isRefused || head.framing.kind === "until-close";
