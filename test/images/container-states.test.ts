@@ -34,6 +34,7 @@ describe("the states of a container", function () {
     (await box.ok("inspect -f", format, name)).trim();
 
   for (const [line, code, error] of [
+    ["-d box PIN=12 true", 127, '"PIN=********": executable file not found; set variables with'],
     ["-d box nosuch", 127, 'exec: "nosuch": executable file not found in $PATH'],
     ["--rm -t box /nosuch", 127, 'exec: "/nosuch": stat /nosuch: no such file or directory'],
     ["--rm --log-driver none box /text", 126, 'exec: "/text": permission denied'],

@@ -83,6 +83,8 @@ describe("the process engine", function () {
     const path = `${absent} file; check the path, install it, or use a constraint`;
     const file = `${absent} file in /tmp; check the name and --workdir, or use --bundle`;
     const folder = `${absent} directory; set another --workdir, or use --bundle`;
+    const assigned =
+      "executable file not found; set variables with environment or --env, not in the command";
     const bundle = { name: "web", digest: "sha256:0" };
     const rows: readonly (readonly [readonly string[], Partial<RunSpec>, string])[] = [
       [["nosuch"], {}, `nosuch ${program}`],
@@ -94,6 +96,8 @@ describe("the process engine", function () {
       [[process.execPath, "a/b.mjs", "c.js"], { directory: "/tmp" }, `a/b.mjs ${file}`],
       [["sh", "nosuch.sh"], { directory: "/tmp" }, `nosuch.sh ${file}`],
       [["nosuch"], { bundle }, `nosuch ${program}`],
+      [["PIN=12", "node"], {}, `exec: "PIN=********": ${assigned}`],
+      [["URL=redis://pw@db", "node"], { bundle }, `exec: "URL=********": ${assigned}`],
       [
         ["node", "server.js"],
         { directory: "/tmp", bundle },

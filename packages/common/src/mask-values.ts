@@ -5,7 +5,7 @@ import { percentEncode } from "./percent-encode.ts";
 const MASKED_LENGTH_MIN = 8;
 /** A shorter piece beside a cut matches by chance, and tells little. */
 const PIECE_LENGTH_MIN = 4;
-const MASK = "********";
+export const MASK = "********";
 /** Stands where Skein has shortened a text. */
 const CUT = "…";
 

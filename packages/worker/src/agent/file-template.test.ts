@@ -48,13 +48,14 @@ describe("templates in secrets and configs", () => {
     expect(expanded("plain", { plain: "{{.Task.ID}}" })).to.equal("{{.Task.ID}}");
   });
 
-  it("explain an error in a config, but give only the line number for a secret", () => {
-    const text = 'a\n{{secret "none"}} hunter2';
-    expect(expanded("app", { app: text })).to.include("secret target none not found");
-    const refused = expanded("url", { url: text });
-    expect(refused).to.equal(
-      "expanding secret url failed: line 2 has a template that cannot be expanded",
-    );
+  it("give the line and the cause of an error, and nothing of the text", () => {
+    const text = 'a\n{{secret "hunter2"}}';
+    const cause = "line 2 names a secret that the service does not mount";
+    expect(expanded("app", { app: text })).to.equal(`expanding config c1 failed: ${cause}`);
+    expect(expanded("url", { url: text })).to.equal(`expanding secret s2 failed: ${cause}`);
+    expect(expanded("app", { app: "{{.hunter2}}" }))
+      .to.include("line 1 has an unknown template")
+      .and.not.include("hunter2");
     expect(expanded("url", { url: "hunter2 {{.Task" })).to.include('line 1 has "{{" without "}}"');
   });
 });

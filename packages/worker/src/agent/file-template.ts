@@ -20,8 +20,10 @@ export interface FileTemplateContext {
 }
 
 const CALL = /^(secret|config|env)\s+(?:"([^"\\]*)"|`([^`]*)`)$/;
+const UNKNOWN_FIELD =
+  'has an unknown template, or a label that the node lacks: as text, "{{" is {{"{{"}}';
 
-/** The error names the file and line, and never contains any part of a secret. */
+/** Read-only links see the error, so it has the file's id, and neither its name nor its text. */
 export function expandFileTemplate(
   file: TaskFile,
   context: FileTemplateContext,
@@ -30,16 +32,19 @@ export function expandFileTemplate(
   if (value?.isTemplate !== true) return ok(value?.data ?? new Uint8Array());
   const expanded = expandTemplateWith(toText(value.data), (field, line) => {
     const filled = resolveField(field, context);
-    if (filled.ok || file.kind === "config") return filled;
-    return fail(`line ${line()} has a template that cannot be expanded`);
+    return filled.ok ? filled : fail(`line ${line()} ${filled.error}`);
   });
   if (expanded.ok) return ok(Buffer.from(expanded.value));
-  return fail(`expanding ${file.kind} ${file.name} failed: ${expanded.error}`);
+  return fail(`expanding ${file.kind} ${file.id} failed: ${expanded.error}`);
 }
 
+/** The error completes "line 3 …". */
 function resolveField(field: string, context: FileTemplateContext): Result<string, string> {
   const call = CALL.exec(field);
-  if (call === null) return resolveTemplateField(field, context.assignment);
+  if (call === null) {
+    const value = resolveTemplateField(field, context.assignment);
+    return value.ok ? value : fail(UNKNOWN_FIELD);
+  }
   const [, kind, quoted, raw] = call;
   const name = quoted ?? raw ?? "";
   if (kind === "env") return ok(Object.hasOwn(context.env, name) ? (context.env[name] ?? "") : "");
@@ -47,7 +52,8 @@ function resolveField(field: string, context: FileTemplateContext): Result<strin
   const files = context.assignment.spec.process.files ?? [];
   const file = files.find((each) => each.kind === kind && each.target === target);
   const value = file === undefined ? undefined : context.values.get(file.id);
-  return value === undefined ? fail(`${kind} target ${name} not found`) : ok(toText(value.data));
+  if (value === undefined) return fail(`names a ${kind} that the service does not mount`);
+  return ok(toText(value.data));
 }
 
 function toText(data: Uint8Array): string {

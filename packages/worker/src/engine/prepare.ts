@@ -3,6 +3,7 @@
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import type { Log } from "@skein/common/io/log";
+import { findScriptArgument } from "@skein/common/model/command-words";
 import { fail, ok, type Result } from "@skein/common/result";
 import type { TaskCopy } from "@skein/common/system/bundle/task-copy";
 import {
@@ -25,7 +26,6 @@ import {
   findMissingBindSource,
   findMissingBundlePath,
   findMissingProgramOrDir,
-  findScriptArgument,
   type Rejection,
 } from "./process/missing.ts";
 import { buildSetprivCommand } from "./process/privileges.ts";

@@ -56,7 +56,7 @@ import { TaskPrepareQueue } from "./prepare-queue.ts";
 import type { PreparedTask } from "./prepared-task.ts";
 import { buildContainerNsenter } from "./process/launch.ts";
 import type { NsenterCommand } from "./process/launch-spec.ts";
-import type { Rejection } from "./process/missing.ts";
+import { type Rejection, toShownRejection } from "./process/missing.ts";
 import { ProcessTrees, type TaskProcessTree } from "./process/process-tree.ts";
 import { describeSystemError } from "./process/resolve.ts";
 import { type SpawnedProcess, SpawnerClient } from "./process/spawner.ts";
@@ -171,7 +171,7 @@ export class ProcessEngine implements TaskEngine {
         if (dropped.aborted) return;
         for (const message of warnings) this.#emit({ kind: "warning", taskId, message });
         if (prepared.ok) this.#emit({ kind: "prepared", taskId, startsMax: this.#startsMax() });
-        else this.#reject(taskId, prepared.error);
+        else this.#reject(taskId, prepared.error, spec.argv[0]);
       }),
     );
   }
@@ -189,7 +189,7 @@ export class ProcessEngine implements TaskEngine {
     this.#background("start", taskId, async () => {
       const started = await this.#access.use(toVolumeUser(prepared.spec), spawn);
       prepared.namespaces?.close();
-      if (!started.ok) this.#reject(taskId, started.error);
+      if (!started.ok) this.#reject(taskId, started.error, prepared.spec.argv[0]);
     });
   }
 
@@ -572,10 +572,10 @@ export class ProcessEngine implements TaskEngine {
     );
   }
 
-  #reject(taskId: TaskId, error: string | Rejection): void {
+  #reject(taskId: TaskId, cause: string | Rejection, program = ""): void {
     this.#processes.delete(taskId);
     void this.#releaseVolumes(taskId);
-    this.#emit({ kind: "rejected", taskId, ...(typeof error === "string" ? { error } : error) });
+    this.#emit({ kind: "rejected", taskId, ...toShownRejection(cause, program) });
   }
 
   #emit(event: EngineEvent): void {

@@ -12,6 +12,7 @@ import {
   resolveImageArgv,
   toImageArchitecture,
 } from "@skein/common/image/config";
+import { explainMisplacedWords, isVariableAssignment } from "@skein/common/model/command-words";
 import { capabilityName } from "@skein/common/model/privileges";
 import { fail, ok, type Result } from "@skein/common/result";
 import { discardTree } from "@skein/common/system/fs/remove-tree";
@@ -83,7 +84,10 @@ export async function prepareContainer(
   const user = findContainerUser(spec.user ?? config.config.User, files, spec.rights?.groups);
   if (!user.ok) return user;
   const argv = resolveImageArgv(config, spec.image);
-  if (argv.length === 0) return fail("no command specified, and the image has no default");
+  const [program] = argv;
+  if (program === undefined) return fail("no command specified, and the image has no default");
+  // An init process would print the word in the log, where it is not masked.
+  if (isVariableAssignment(program)) return fail(explainMisplacedWords(program));
   const init = findInit(spec);
   if (!init.ok) return init;
   const invalid = checkImageStopSignal(spec.image, config);

@@ -2,6 +2,7 @@
 
 import type { ApiService, ApiTask } from "@skein/common/api/objects";
 import { parsePinnedImage } from "@skein/common/image/reference";
+import { splitProgram } from "@skein/common/model/command-words";
 import { hasMessageCode, type MessageCode } from "@skein/common/model/message-codes";
 
 /** What is known about a failure besides its text. */
@@ -58,9 +59,10 @@ export function suggestRemedy(
   const retry = isRetried === true ? "The cluster keeps trying. " : "";
   const remove = `${retry}To remove the service, run: skein service rm ${name}`;
   // `skein run nginx`: Docker's `run` takes an image where Skein's takes a program.
-  if (update === undefined && hasTaskErrorCode(task, "missing-program")) {
-    const { Command = [], Args = [] } = spec.TaskTemplate?.ContainerSpec ?? {};
-    const [missing] = [...Command, ...Args];
+  const { Command = [], Args = [] } = spec.TaskTemplate?.ContainerSpec ?? {};
+  const [missing = ""] = [...Command, ...Args];
+  const mayBeImage = update === undefined && splitProgram(missing).hidden === "";
+  if (mayBeImage && hasTaskErrorCode(task, "missing-program")) {
     return `${remove}\nIf ${missing} is a container image, run: skein service create ${missing}`;
   }
   if (update === "paused") return `${fix}\nTo roll back, run: skein service rollback ${name}`;

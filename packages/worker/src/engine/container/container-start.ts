@@ -5,6 +5,7 @@
  */
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { hideMisplacedWords } from "@skein/common/model/command-words";
 import { CONTAINER_DIRECTORY, type ProcessRecord } from "../task-files.ts";
 import { CRUN_LOG_FILE, PROGRAM_PID_FILE } from "./container.ts";
 import { listProgramPaths } from "./container-command.ts";
@@ -42,8 +43,12 @@ export function readStartError(
   const messages =
     readMessages(join(container, CRUN_LOG_FILE), 0) ||
     readMessages(getErrorOutputPath(directory, terminal), outputBytes);
-  const error = describeStartFailure({ ...end, messages, ...inspectProgram(container) });
-  return { error, exitCode: getStartFailureExitCode(error) };
+  const failure = { ...end, messages, ...inspectProgram(container) };
+  const error = describeStartFailure(failure);
+  return {
+    error: hideMisplacedWords(error, failure.program),
+    exitCode: getStartFailureExitCode(error),
+  };
 }
 
 export function getErrorOutputPath(directory: string, terminal: true | undefined): string {

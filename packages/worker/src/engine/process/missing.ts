@@ -6,18 +6,11 @@
 
 import { promises as fs } from "node:fs";
 import { basename, resolve } from "node:path";
+import { findScriptArgument, hideMisplacedWords } from "@skein/common/model/command-words";
 import type { MessageCode } from "@skein/common/model/message-codes";
 import type { RunSpec, TaskMount } from "../engine.ts";
 import { getSearchPath } from "./resolve.ts";
 
-/** Interpreters whose first argument is a script file if it has the given extension. */
-const SCRIPTS: readonly { readonly program: RegExp; readonly script: RegExp }[] = [
-  { program: /^node(js)?$/, script: /\.[cm]?[jt]s$/ },
-  { program: /^python[\d.]*$/, script: /\.py$/ },
-  { program: /^ruby[\d.]*$/, script: /\.rb$/ },
-  { program: /^perl[\d.]*$/, script: /\.pl$/ },
-  { program: /^php[\d.]*$/, script: /\.php$/ },
-];
 /** Shells also search PATH for a script name without a slash. */
 const SHELLS = /^(ba|da|z|k)?sh$/;
 
@@ -31,6 +24,12 @@ interface Missing {
 export interface Rejection {
   readonly error: string;
   readonly errorCode?: MessageCode;
+}
+
+/** `program` is the first word of the task's command, which the error may quote. */
+export function toShownRejection(cause: string | Rejection, program: string): Rejection {
+  const rejection = typeof cause === "string" ? { error: cause } : cause;
+  return { ...rejection, error: hideMisplacedWords(rejection.error, program) };
 }
 
 /** Returns undefined if nothing is certainly missing. */
@@ -95,16 +94,6 @@ async function find({ argv, directory = "/", env }: RunSpec): Promise<Missing | 
 
 function missingFile(path: string): Missing {
   return { what: path, kind: path.startsWith("/") ? "absolute path" : "file" };
-}
-
-/** Returns an interpreter's script argument as written, or undefined unless it surely is one. */
-export function findScriptArgument([program = "", first = ""]: readonly string[]):
-  | string
-  | undefined {
-  const name = basename(program);
-  const isScript = SCRIPTS.some((row) => row.program.test(name) && row.script.test(first));
-  const isShellScript = SHELLS.test(name) && first.endsWith(".sh");
-  return first.startsWith("-") || !(isScript || isShellScript) ? undefined : first;
 }
 
 async function isNowhere(name: string, folders: readonly string[]): Promise<boolean> {
