@@ -2,9 +2,9 @@
 import type { ApiClient, ApiRequest } from "@skein/cli/api/client";
 import { type DashboardContext, handleDashboardCall } from "@skein/cli/dashboard/handlers";
 import {
-  hideAlertSubjects,
-  hideCertificateSecrets,
-  toReadOnlyMessage,
+  encodeReadOnlyMessage,
+  toShownCertificates,
+  toShownWebhook,
 } from "@skein/cli/dashboard/read-only";
 import { must } from "@skein/common/assert";
 import { fail, ok } from "@skein/common/result";
@@ -241,14 +241,17 @@ describe("dashboard: a read-only link", () => {
   it("gets each problem of a secret or config without its name", () => {
     const expired = findCertificateProblems([{ name: NAME, notBefore: 0, notAfter: 1 }], 2);
     const problems = [
-      ...expired.map(({ object, problem: text, remedy }) => ({ object, text, remedy })),
-      { object: `config ${NAME}`, text: "a label is ignored", remedy: "" },
-      ...["certificate-unusable", "authentication-unavailable"].map((kind) => ({
-        kind,
-        object: "service web",
-        text: `requests fail: secret not found: ${NAME} (label skein.tls)`,
-        remedy: `Run: skein secret create ${NAME} -`,
-      })),
+      ...expired.map(({ problem: text, ...problem }) => ({ ...problem, text })),
+      { kind: "label-ignored", object: `config ${NAME}`, text: "a label is ignored", remedy: "" },
+      { kind: "node-down", object: "node a", text: "down", remedy: `--label-add 'key=${NAME}'` },
+      ...["certificate-unusable", "authentication-unavailable", "of-a-newer-manager"].map(
+        (kind) => ({
+          kind,
+          object: "service web",
+          text: `requests fail: secret not found: ${NAME} (label skein.tls)`,
+          remedy: `Run: skein secret create ${NAME} -`,
+        }),
+      ),
     ];
     const state = scene();
     const cluster = { ...state.cluster, problems };
@@ -256,10 +259,21 @@ describe("dashboard: a read-only link", () => {
       { kind: "welcome", rights: "look", now: 0, state: { ...state, cluster } },
       { kind: "change", now: 0, cluster },
     ] as const) {
-      const sent = JSON.stringify(toReadOnlyMessage(message));
-      expect(sent).to.include("its certificate expired").and.include("requests fail");
+      const sent = encodeReadOnlyMessage(message);
+      expect(sent).to.include("its certificate expired").and.include("TLS connections can fail");
       expect(sent).to.not.include(NAME);
     }
+  });
+
+  it("gets the whole state, but no arguments and no field that is not listed", () => {
+    const state = scene();
+    const withCommand = (fields: object) => {
+      const rows = Object.entries(state.services).map(([key, row]) => [key, { ...row, ...fields }]);
+      const services = Object.fromEntries(rows);
+      return { kind: "welcome", rights: "look", now: 0, state: { ...state, services } } as const;
+    };
+    const sent = encodeReadOnlyMessage(withCommand({ command: "redis pw", added: "pw" }));
+    expect(sent).to.equal(JSON.stringify(withCommand({ command: "redis" })));
   });
 
   it("gets no such name from a webhook or the list of certificates", () => {
@@ -272,8 +286,8 @@ describe("dashboard: a read-only link", () => {
       { id: "a", name: "shop.example", type: "automatic", usedBy: [] },
     ];
     const sent = JSON.stringify([
-      hideAlertSubjects({ name: "ops", format: "json", delayMs: 0, firing }),
-      hideCertificateSecrets({ rows, notes: [] }),
+      toShownWebhook({ name: "ops", format: "json", delayMs: 0, firing }),
+      toShownCertificates({ rows, notes: [] }),
     ]);
     expect(sent).to.include("web").and.include("shop.example").and.not.include(NAME);
   });

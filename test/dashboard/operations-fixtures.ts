@@ -77,6 +77,7 @@ const CONFIG = {
   reservations: [],
   secrets: ["shop_db_password"],
   configs: [],
+  labels: [],
   variableCount: 2,
 };
 

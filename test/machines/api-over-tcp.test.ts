@@ -9,8 +9,8 @@ import { type RequestOptions, request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { READ_ONLY_ENDPOINTS } from "@skein/common/api/read-only";
 import { API_ROUTES } from "@skein/common/api/routes";
+import { SHOWN_RESPONSES } from "@skein/common/api/shown/responses";
 import { skip } from "@skein/common/system/skip.testing";
 import { requestJoinCertificate } from "@skein/common/system/tls/ca-client";
 import { expect } from "chai";
@@ -176,7 +176,7 @@ describe("the API over TCP", function () {
         // This stream never ends.
         if (path === "/skein/v1/live") continue;
         const response = await send({ method, path: url });
-        if (READ_ONLY_ENDPOINTS.has(endpoint)) shown.set(endpoint, response);
+        if (endpoint in SHOWN_RESPONSES) shown.set(endpoint, response);
         else expect(response, endpoint).to.match(/^403 /);
       }
       for (const [endpoint, response] of shown) {

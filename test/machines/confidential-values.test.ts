@@ -1,12 +1,13 @@
 /**
- * A marker is planted in each kind of variable, argument, health check and key file. No printed
- * change, alert or problem may show one, and nothing that a read-only client or link gets.
+ * A marker is planted in each kind of variable, argument, health check, template and key file, in
+ * labels and in a command's first word. No printed change, alert or problem may show one, and
+ * nothing that a read-only client or link gets. Each field of a real response must have a rule.
  */
 import { execFile } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
-import { createServer, type IncomingMessage } from "node:http";
+import { createServer, get as getPlain, type IncomingMessage } from "node:http";
 import { get } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -14,14 +15,15 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { serveDashboard } from "@skein/cli/dashboard/serve";
+import type { ReadOnlyCall } from "@skein/cli/dashboard/shown-to-link";
+import { MACHINE_PARTS } from "@skein/common/api/machine-info";
 import type { ApiTask } from "@skein/common/api/objects";
-import { READ_ONLY_ENDPOINTS } from "@skein/common/api/read-only";
-import { API_ROUTES } from "@skein/common/api/routes";
-import type { DashboardCalls, FULL_ACCESS_CALLS } from "@skein/dashboard/calls";
+import { SHOWN_RESPONSES } from "@skein/common/api/shown/responses";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { findFreePort } from "../support/free-port.ts";
 import { Machine } from "../support/machine.ts";
+import { expectEveryFieldDecided } from "../support/shown-fields.ts";
 import { until } from "../support/wait.ts";
 
 const SKEIN = fileURLToPath(new URL("../../packages/cli/dist/skein.mjs", import.meta.url));
@@ -29,7 +31,7 @@ const LIMIT_MS = 60_000;
 const API_PORT = 2376;
 /** Begins every planted value. Four characters of it would be too many to leave at a cut. */
 const MARKER = "ZQXJ";
-/** Labels are visible to read-only clients, but no printed change has their values. */
+/** Read-only clients see labels and the names of secrets. No printed change or link does. */
 const LABEL_MARKER = "LABELLED";
 
 /** The check fails once there is a file `sick`. Its output is cut in the middle of `LONG`. */
@@ -220,6 +222,35 @@ describe("confidential values", function () {
       expectClean(line, await skein(line), "shop_db");
   });
 
+  it("are in no error about a command's first word or a template", async () => {
+    const createTemplate = async (kind: "Secret" | "Config", data: string) => {
+      const body = { Name: LABEL_MARKER, Data: btoa(data), Templating: { Name: "golang" } };
+      const created = await machine.request(`POST /${kind.toLowerCase()}s/create`, { body });
+      const { ID } = Object(created.body);
+      const File = { Name: "file", UID: "0", GID: "0", Mode: 0o444 };
+      const reference = { File, [`${kind}ID`]: ID, [`${kind}Name`]: LABEL_MARKER };
+      return { Args: ["true"], [`${kind}s`]: [reference] };
+    };
+    const remedy = "set variables with environment";
+    const cases = [
+      ["url", { Args: [`URL=https://${MARKER}@db`] }, remedy],
+      ["quoted", { Args: [`redis-server ${MARKER}`] }, "each argument as a separate word"],
+      ["secret", await createTemplate("Secret", `{{secret "${MARKER}"}}`), "names a secret that"],
+      ["config", await createTemplate("Config", `{{.${MARKER}}}`), "has an unknown template"],
+    ] as const;
+    // The services stay, so that the next tests look for their markers too.
+    for (const [Name, process, expected] of cases) {
+      const ContainerSpec = { Image: "host", Dir: "/", ...process };
+      const TaskTemplate = { ContainerSpec, RestartPolicy: { Condition: "none" } };
+      await machine.request("POST /services/create", { body: { Name, TaskTemplate } });
+      const error = await until(LIMIT_MS, Name, async () => (await listTasks(Name))[0]?.Status.Err);
+      expectClean(Name, error, expected);
+    }
+    const run = "run --name assigned --workdir / --restart-condition none --";
+    expectClean("run", await skein(run, `API_TOKEN=${MARKER}`, "node", "app.js"), remedy);
+    expectClean("status", await skein("status"), "API_TOKEN=********", remedy);
+  });
+
   it("are in no response to a read-only client", async () => {
     fs.rmSync(join(home, "sick"));
     write({
@@ -230,6 +261,8 @@ describe("confidential values", function () {
     expect(await skein("build -t picture image")).to.include("picture");
     const DriverOpts = { type: "cifs", device: "//files/a", o: `password=${MARKER}` };
     await machine.request("POST /volumes/create", { body: { Name: "files", DriverOpts } });
+    const alone = { Image: "host", Cmd: ["true", MARKER], Env: [`A=${MARKER}`] };
+    await machine.request("POST /containers/create", { query: { name: "alone" }, body: alone });
     const tasks = await listTasks("shop_db");
     const task = tasks.find(({ Status }) => Status.Err?.includes("refused"));
     const container = await until(LIMIT_MS, "a running task", async () => {
@@ -252,37 +285,39 @@ describe("confidential values", function () {
       at: "tasks",
     };
 
-    const routes = API_ROUTES.filter(({ method, path }) =>
-      READ_ONLY_ENDPOINTS.has(`${method} ${path}`),
-    );
-    expect(routes).to.have.lengthOf(READ_ONLY_ENDPOINTS.size);
-    for (const { method, path } of routes) {
-      const endpoint = `${method} ${path}`;
+    const check = async (route: ReadOnlyRoute, url: string, evidence: readonly string[]) => {
+      const [method = ""] = route.split(" ");
+      const shown = await readResponse(await requestAsViewer(method, url), evidence);
+      expectClean(route, `status ${shown.status}: ${shown.body}`, ...evidence);
+
+      const rule = SHOWN_RESPONSES[route];
+      if (rule === "unfiltered") return;
+      const full = await readResponse(await requestAsAdministrator(url), ['"traffic"']);
+      expect(full.status, url).to.equal(shown.status);
+      if (full.status !== 200) return;
+      for (const line of full.body.trim().split("\n")) expectEveryFieldDecided(url, line, rule);
+    };
+    for (const route of Object.keys(SHOWN_RESPONSES) as ReadOnlyRoute[]) {
+      const [, path = ""] = route.split(" ");
       const url = path.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${subjects[kind]}`);
-      const evidence = EVIDENCE[endpoint] ?? [];
-      expectClean(
-        endpoint,
-        await readAsViewer(method, url + chooseQuery(path), evidence),
-        ...evidence,
-      );
+      await check(route, url + chooseQuery(path), EVIDENCE[route]);
     }
+    for (const [route, url] of listOtherForms()) await check(route, url, OK);
   });
 
-  /** Returns the status and the body. A stream is read until it has shown all the evidence. */
-  async function readAsViewer(method: string, path: string, evidence: readonly string[]) {
+  function requestAsViewer(method: string, path: string): Promise<IncomingMessage> {
     const read = (name: string) => fs.readFileSync(join(home, `skein/contexts/viewer/${name}.pem`));
     const tls = { cert: read("cert"), key: read("key"), rejectUnauthorized: false, agent: false };
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    return new Promise((resolve, reject) => {
       const options = { ...tls, host: machine.address, port: API_PORT, method, path };
       get(options, resolve).on("error", reject);
     });
-    let output = `status ${response.statusCode}: `;
-    for await (const chunk of response.setEncoding("utf8")) {
-      output += chunk;
-      const isShown = output.endsWith("\n") && evidence.every((part) => output.includes(part));
-      if (path.includes("/live") && isShown) break;
-    }
-    return output;
+  }
+
+  function requestAsAdministrator(path: string): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
+      getPlain({ socketPath: machine.socket, path, agent: false }, resolve).on("error", reject);
+    });
   }
 
   it("are in no message to a read-only link", async () => {
@@ -312,7 +347,13 @@ describe("confidential values", function () {
         const kind = name === "logs" ? "output" : "answer";
         expectClean(name, await receive(`"kind":"${kind}","id":${id},`), evidence);
       }
-      expectClean("all messages", messages.join(), "shop_db");
+      for (const [at, object] of ["assigned", "secret", "config"].entries()) {
+        socket.send(JSON.stringify({ id: 100 + at, do: "explain", object }));
+        expectClean(object, await receive(`"kind":"answer","id":${100 + at},`), '"ok":true');
+      }
+      await receive('"problems":[{', "set variables with environment");
+      expectClean("all messages", messages.join(), "shop_db", '"command":"API_TOKEN"');
+      expect(messages.filter((one) => one.includes(LABEL_MARKER))).to.deep.equal([]);
     } finally {
       socket.terminate();
       served.value.close();
@@ -347,7 +388,35 @@ describe("confidential values", function () {
   });
 });
 
+/** A stream is read until it has shown all the evidence. */
+async function readResponse(response: IncomingMessage, evidence: readonly string[]) {
+  let body = "";
+  for await (const chunk of response.setEncoding("utf8")) {
+    body += chunk;
+    const isLive = body.includes('"whole":true') && body.endsWith("\n");
+    if (isLive && evidence.every((part) => body.includes(part))) break;
+  }
+  return { status: response.statusCode, body };
+}
+
+/** Requests whose responses have other fields than the first request of their route. */
+function listOtherForms(): readonly (readonly [ReadOnlyRoute, string])[] {
+  return [
+    ["GET /services", "/services?status=true&codes=1"],
+    ["GET /services/{id}", "/services/shop_db?insertDefaults=true"],
+    ["GET /tasks", "/tasks?brief=1"],
+    ["GET /networks/{id}", "/networks/shop_default?verbose=true"],
+    ["GET /containers/{id}/json", "/containers/alone/json?size=1"],
+    ["GET /skein/v1/explain/{name}", "/skein/v1/explain/assigned"],
+    ["GET /skein/v1/explain/{name}", "/skein/v1/explain/host-1"],
+    ["GET /skein/v1/at/{id}", `/skein/v1/at/nodes?time=${Date.now()}`],
+    ["GET /skein/v1/at/{id}", `/skein/v1/at/services?time=${Date.now()}`],
+  ];
+}
+
 function chooseQuery(path: string): string {
+  if (path === "/skein/v1/live") return "?traffic=500&gossip=500";
+  if (path.includes("/machines/")) return `?${MACHINE_PARTS.map((part) => `${part}=1`).join("&")}`;
   if (path === "/skein/v1/logs") return "?names=shop";
   if (path.endsWith("/logs")) return "?stdout=1&details=1";
   if (path.endsWith("/stats")) return "?stream=0";
@@ -356,11 +425,13 @@ function chooseQuery(path: string): string {
   return path.includes("/at/") ? `?time=${Date.now()}` : "";
 }
 
+type ReadOnlyRoute = keyof typeof SHOWN_RESPONSES;
+
 const SPEC = ['"PLAIN="', '"Command":["sh","","",""]', '"Args":["",""]', '"Test":["",'];
 const OK = ["status 200"];
 
 /** What each read-only route must show. A new route fails until it has a row. */
-const EVIDENCE: Readonly<Record<string, readonly string[]>> = {
+const EVIDENCE: Readonly<Record<ReadOnlyRoute, readonly string[]>> = {
   "GET /_ping": ["OK"],
   "HEAD /_ping": OK,
   "GET /version": ["ApiVersion"],
@@ -371,7 +442,7 @@ const EVIDENCE: Readonly<Record<string, readonly string[]>> = {
   "GET /swarm": ['"Worker":""'],
   "GET /nodes": ["host-1"],
   "GET /nodes/{id}": ["host-1"],
-  "GET /services": [...SPEC, "PreviousSpec"],
+  "GET /services": [...SPEC, "PreviousSpec", `"token":"${LABEL_MARKER}-1"`],
   "GET /services/{id}": [...SPEC, "PreviousSpec"],
   "GET /services/{id}/logs": ["started"],
   "GET /tasks": [...SPEC, "refused ********"],
@@ -391,7 +462,7 @@ const EVIDENCE: Readonly<Record<string, readonly string[]>> = {
   "GET /volumes/{name}": ['"o":""'],
   "GET /plugins": OK,
   "GET /skein/v1/status": ["shop_db"],
-  "GET /skein/v1/live": ['"command":"sh"'],
+  "GET /skein/v1/live": ['"command":"sh"', '"traffic"', '"verdicts"'],
   "GET /skein/v1/gossip": ["host-1"],
   "GET /skein/v1/traffic": OK,
   "GET /skein/v1/audit": ["service-create"],
@@ -415,10 +486,8 @@ const EVIDENCE: Readonly<Record<string, readonly string[]>> = {
   "GET /skein/v1/networks/audit": OK,
 };
 
-type ReadingCall = Exclude<keyof DashboardCalls, (typeof FULL_ACCESS_CALLS)[number]>;
-
 /** The parameters of each call, and what its answer must show. A new call needs a row. */
-function listDashboardCalls(node: string): Record<ReadingCall, readonly [object, string]> {
+function listDashboardCalls(node: string): Record<ReadOnlyCall, readonly [object, string]> {
   const service = { service: "shop_db" };
   const answered = '"ok":true';
   return {
@@ -428,7 +497,7 @@ function listDashboardCalls(node: string): Record<ReadingCall, readonly [object,
     read: [{ node }, answered],
     explain: [{ object: "shop_db" }, "of 1 task"],
     versions: [service, "ContainerSpec.Args"],
-    config: [service, '"command":[]'],
+    config: [service, '"com.docker.stack.namespace=shop","token"]'],
     endedTasks: [service, "refused ********"],
     usage: [service, answered],
     resources: [{ kind: "volumes" }, answered],
@@ -437,7 +506,6 @@ function listDashboardCalls(node: string): Record<ReadingCall, readonly [object,
     drift: [{ stack: "shop", revision: 1 }, answered],
     story: [{ object: "shop_db.1" }, "steps"],
     past: [{ time: Date.now() }, "shop_db"],
-    seek: [{ step: 0 }, "this is a live cluster"],
     logs: [{ object: "shop_db", once: true }, "started"],
   };
 }

@@ -233,33 +233,6 @@ export interface DashboardCalls {
   readonly terminal: Call<{ readonly task: string } & TerminalDimensions, unknown>;
 }
 
-/** These need full access. The others are allowed with any token. */
-export const FULL_ACCESS_CALLS = [
-  "scale",
-  "rollback",
-  "rollbackStack",
-  "variables",
-  "renew",
-  "spread",
-  "load",
-  "unload",
-  "drain",
-  "pause",
-  "activate",
-  "promote",
-  "demote",
-  "kill",
-  "start",
-  "freeze",
-  "thaw",
-  "cut",
-  "startExperiment",
-  "continueExperiment",
-  "endExperiment",
-  "heal",
-  "terminal",
-] as const satisfies readonly (keyof DashboardCalls)[];
-
 export interface EquivalentCommand {
   /** The equivalent command: "skein kill manager-2". */
   readonly command: string;

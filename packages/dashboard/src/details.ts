@@ -96,6 +96,8 @@ export interface ServiceConfig {
   readonly reservations: readonly string[];
   readonly secrets: readonly string[];
   readonly configs: readonly string[];
+  /** "NAME=value" for Skein's own labels that hold no credential, and "NAME" for the others. */
+  readonly labels: readonly string[];
   readonly variableCount: number;
 }
 

@@ -12,7 +12,7 @@ import { type DashboardTokens, findAccessLevel } from "./access.ts";
 import { ExperimentHost } from "./experiment-host.ts";
 import { DASHBOARD_QUEUE_BYTES_MAX } from "./limits.ts";
 import { parseAuthMessage, parseClientMessage } from "./messages.ts";
-import { toReadOnlyMessage } from "./read-only.ts";
+import { encodeReadOnlyMessage } from "./read-only.ts";
 import { BrowserConnection } from "./session.ts";
 import { ClusterWatch } from "./watch.ts";
 import type { WatchedCluster } from "./watched-cluster.ts";
@@ -138,7 +138,7 @@ export function onClientMessage(
 }
 
 function encodeMessage(message: DashboardServerMessage, access: DashboardAccess): string {
-  return JSON.stringify(access === "full" ? message : toReadOnlyMessage(message));
+  return access === "full" ? JSON.stringify(message) : encodeReadOnlyMessage(message);
 }
 
 function send(socket: WebSocket, text: string): Promise<void> {

@@ -34,7 +34,7 @@ import { runChange } from "./changes.ts";
 import { DASHBOARD_READ_TIMEOUT_MS } from "./limits.ts";
 import { fetchNodeMetrics } from "./node-metrics.ts";
 import { fetchPastState } from "./past-state.ts";
-import { hideAlertSubjects, hideCertificateSecrets } from "./read-only.ts";
+import { isShownResource, toShownCertificates, toShownWebhook } from "./read-only.ts";
 import { RESOURCE_LISTERS } from "./resources.ts";
 import {
   fetchEndedTasks,
@@ -114,14 +114,14 @@ const HANDLERS: Handlers = {
   endedTasks: ({ service }, { watch }) => fetchEndedTasks(watch, service),
   usage: (scope, { watch }) => fetchUsage(watch, scope),
   resources: async ({ kind }, { watch, access }) => {
-    const isHidden = access !== "full" && (kind === "secrets" || kind === "configs");
+    const isHidden = access !== "full" && !isShownResource(kind);
     if (isHidden) throw new CommandError(`Cannot list ${kind}: this link is read-only`);
     const list = await RESOURCE_LISTERS[kind](watch);
-    return access !== "full" && kind === "certificates" ? hideCertificateSecrets(list) : list;
+    return access !== "full" && kind === "certificates" ? toShownCertificates(list) : list;
   },
   webhooks: async (_params, { watch, access }) => {
     const webhooks = await callRoute(watch.api(), "GET /skein/v1/alerts", "list webhooks");
-    return access === "full" ? webhooks : webhooks.map(hideAlertSubjects);
+    return access === "full" ? webhooks : webhooks.map(toShownWebhook);
   },
   revisions: async ({ stack: id }, { watch }) => {
     const found = await tryCallRoute(watch.api(), "GET /skein/v1/stacks/{id}", { id });

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import type { DashboardServerMessage } from "@skein/dashboard/calls";
-import { DASHBOARD_CLOSE_CODES, FULL_ACCESS_CALLS } from "@skein/dashboard/calls";
+import { DASHBOARD_CLOSE_CODES } from "@skein/dashboard/calls";
 import { expect } from "chai";
 import { WebSocket } from "ws";
 import { parseAllowHostFlag, parseListenFlag } from "./address.ts";
@@ -205,12 +205,17 @@ describe("the dashboard's server", () => {
       at: 0,
       choice: 0,
     };
-    const requests = FULL_ACCESS_CALLS.map((name, at) => ({ id: at, do: name, ...node }));
+    const names = (
+      "scale rollback rollbackStack variables renew spread load unload drain pause activate " +
+      "promote demote kill start freeze thaw cut heal terminal " +
+      "startExperiment continueExperiment endExperiment"
+    ).split(" ");
+    const requests = names.map((name, at) => ({ id: at, do: name, ...node }));
     const [received] = await exchange({ token: getToken(links.lookUrl) }, ...requests);
     const rejected = received.filter((text) =>
       text.startsWith("Cannot do that: this link is read-only"),
     );
-    expect(rejected).to.have.length(FULL_ACCESS_CALLS.length);
+    expect(rejected).to.have.length(names.length);
   });
 
   it("accepts the full link, and explains why a request fails", async () => {

@@ -1,9 +1,10 @@
 /** A service's configuration, versions and ended tasks. None of them has a variable's value. */
 
-import type { ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
+import type { ApiLabels, ApiResources, ApiService, ApiTask } from "@skein/common/api/objects";
 import type { SpecChange } from "@skein/common/api/skein-responses";
 import { hideChangedValues } from "@skein/common/api/spec-changes";
 import { describeSchedule } from "@skein/common/cron-zone";
+import { hasPublicValue } from "@skein/common/model/labels/public-values";
 import { formatHostPrefix } from "@skein/common/model/port-address";
 import type { DashboardAccess } from "@skein/dashboard/calls";
 import type {
@@ -65,8 +66,16 @@ export async function fetchServiceConfig(
     reservations: formatResources(Resources?.Reservations),
     secrets: access === "full" ? listFileNames(spec, "Secret") : [],
     configs: access === "full" ? listFileNames(spec, "Config") : [],
+    labels: [...new Set([spec.Labels, container.Labels].flatMap(formatLabels))].sort(),
     variableCount: container.Env?.length ?? 0,
   };
+}
+
+/** A variable may have been filled into a label, so no link gets all values. */
+function formatLabels(labels: ApiLabels | undefined): readonly string[] {
+  return Object.entries(labels ?? {}).map(([name, value]) =>
+    hasPublicValue(name) ? `${name}=${value}` : name,
+  );
 }
 
 /** The driver's options are left out, because they may hold a password. */

@@ -1,14 +1,10 @@
 /** One browser connection: handles the requests that its token allows. */
-import {
-  type DashboardRequest,
-  type DashboardServerMessage,
-  FULL_ACCESS_CALLS,
-  type StreamInput,
-} from "@skein/dashboard/calls";
+import type { DashboardRequest, DashboardServerMessage, StreamInput } from "@skein/dashboard/calls";
 import { CommandError } from "../commands/shared/target.ts";
 import type { ExperimentHost } from "./experiment-host.ts";
 import { type DashboardContext, handleDashboardCall } from "./handlers.ts";
 import { DASHBOARD_MESSAGE_BYTES_MAX } from "./limits.ts";
+import { isReadOnlyCall, toReadOnlyAnswer } from "./read-only.ts";
 import {
   type DashboardStream,
   type DashboardStreamOptions,
@@ -37,7 +33,7 @@ export class BrowserConnection {
     if ("to" in message) return this.#input(message);
     const { id } = message;
     try {
-      const value = await this.#dispatch(message);
+      const value = await this.#answer(message);
       await this.#options.send({ kind: "answer", id, ok: true, value });
     } catch (error) {
       const isOurs = error instanceof CommandError;
@@ -58,11 +54,16 @@ export class BrowserConnection {
     stream?.close();
   }
 
-  async #dispatch(request: DashboardRequest): Promise<unknown> {
-    const { access, experiments } = this.#options;
-    if (access !== "full" && FULL_ACCESS_CALLS.some((name) => name === request.do)) {
+  async #answer(request: DashboardRequest): Promise<unknown> {
+    if (this.#options.access === "full") return this.#dispatch(request);
+    if (!isReadOnlyCall(request.do)) {
       throw new CommandError("Cannot do that: this link is read-only\nRun: skein dashboard");
     }
+    return toReadOnlyAnswer(request.do, await this.#dispatch(request));
+  }
+
+  async #dispatch(request: DashboardRequest): Promise<unknown> {
+    const { experiments } = this.#options;
     if (request.do === "logs" || request.do === "terminal") return this.#stream(request);
     if (request.do === "startExperiment") return experiments.start(request, this.#options);
     if (request.do === "continueExperiment") return experiments.continue(request);

@@ -1,6 +1,7 @@
 import { expect } from "chai";
-import { authorizeReadOnly, READ_ONLY_ENDPOINTS } from "./read-only.ts";
+import { authorizeReadOnly } from "./read-only.ts";
 import { API_ROUTES } from "./routes.ts";
+import { SHOWN_RESPONSES } from "./shown/responses.ts";
 
 describe("what a read-only client may do", () => {
   const isAllowed = (method: string, url: string) => authorizeReadOnly(method, url).ok;
@@ -8,7 +9,7 @@ describe("what a read-only client may do", () => {
   it("is only what the table lists, and never a write", () => {
     for (const { method, path } of API_ROUTES) {
       const url = `/v1.47${path.replace(/\{\w+\}/, "x")}`;
-      const listed = READ_ONLY_ENDPOINTS.has(`${method} ${path}`);
+      const listed = `${method} ${path}` in SHOWN_RESPONSES;
       expect(isAllowed(method, url), `${method} ${path}`).to.equal(listed);
       if (listed) expect(method).to.be.oneOf(["GET", "HEAD"]);
     }
@@ -16,7 +17,9 @@ describe("what a read-only client may do", () => {
 
   it("excludes secrets, keys, backups, files and processes", () => {
     const confidential = /secret|unlock|backup|archive|export|\/get$|exec|attach|top$|recording/;
-    expect([...READ_ONLY_ENDPOINTS].filter((name) => confidential.test(name))).to.deep.equal([]);
+    expect(Object.keys(SHOWN_RESPONSES).filter((name) => confidential.test(name))).to.deep.equal(
+      [],
+    );
   });
 
   it("excludes unknown paths, and names that contain a path or a query", () => {
@@ -29,10 +32,12 @@ describe("what a read-only client may do", () => {
 
   it("keeps only the origin in the details of log lines, and drops the checks of a machine", () => {
     const machine = "/skein/v1/machines/n1";
-    expect(authorizeReadOnly("GET", `${machine}?check=1`)).to.include({ value: machine });
+    expect(authorizeReadOnly("GET", `${machine}?check=1`)).to.nested.include({
+      "value.url": machine,
+    });
     expect(authorizeReadOnly("GET", "/services/web/logs?stdout=1&%64etails=1")).to.deep.equal({
       ok: true,
-      value: "/services/web/logs?stdout=1&origin=1",
+      value: { url: "/services/web/logs?stdout=1&origin=1", rule: "unfiltered" },
     });
   });
 });

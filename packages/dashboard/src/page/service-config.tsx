@@ -29,6 +29,7 @@ export function ServiceConfigList({ service, config }: Props) {
     Constraints: config.constraints,
     Limits: config.limits,
     Reservations: config.reservations,
+    Labels: config.labels,
   };
   return (
     <>
