@@ -25,6 +25,7 @@ const PROGRAMS = {
   "worker/dist/file-thread": "packages/worker/src/bundles/file-thread-main.ts",
   "worker/dist/stop-tasks": "packages/worker/src/engine/stop-tasks-main.ts",
   "worker/dist/upgrade": "packages/worker/src/upgrade/upgrade-main.ts",
+  "worker/dist/node-probe": "packages/worker/src/node-probe/probe-main.ts",
   "worker/dist/builder": "packages/worker/src/builder/builder-main.ts",
 };
 

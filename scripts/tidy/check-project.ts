@@ -7,6 +7,7 @@ import { checkFile, parseSource } from "./check-file.ts";
 import { checkCycles, checkFrozen, FROZEN_LIST, type ImportGraph } from "./check-graph.ts";
 import { checkLayers, checkMap, checkTestMap, MAP_PAGE, TEST_MAP_PAGE } from "./check-layout.ts";
 import { checkPages } from "./check-pages.ts";
+import { checkPrivateApis } from "./check-private-apis.ts";
 import { checkHistory, checkLengths, checkSourceVersions } from "./check-prose.ts";
 import { checkLabels, checkNames } from "./check-tree.ts";
 import { checkWidths } from "./check-width.ts";
@@ -32,8 +33,12 @@ export function checkProject(): ProjectReport {
   for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
     const source = parseSource(path, read(path));
     findings.push(...checkFile(source), ...checkConditions(source, frozenFiles));
+    if (path.startsWith("packages/") && zoneOf(path) !== "test")
+      findings.push(...checkPrivateApis(source));
     graph.set(path, listImports(source));
   }
+  for (const path of files.filter((file) => /^packages\/\w+\/(preload|bin)\/.*\.cjs$/.test(file)))
+    findings.push(...checkPrivateApis(parseSource(path, read(path))));
 
   const packageGraph = new Map([...graph].filter(([path]) => path.startsWith("packages/")));
   const production = files.filter(

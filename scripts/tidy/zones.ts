@@ -43,6 +43,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   "worker/images": ["image-defaults", "lower-layers", "runtime-config", "seccomp", "start-script"],
   "worker/node": [],
+  "worker/node-probe": [],
   "worker/planes": [
     "bridge/cluster-filter",
     "bridge/members",
@@ -122,7 +123,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "limits.ts store recording log-copies replication trust acme leader withdrawals manager.ts bundles images backups api main.ts",
   ),
   worker: words(
-    "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent eviction images builder bundles volume-jobs standalone api planes node main.ts",
+    "limits.ts pools watchdog upgrade dns logs engine shortages dataplane discovery agent eviction images builder bundles volume-jobs standalone api planes node-probe node main.ts",
   ),
   cli: words(
     "limits.ts read-text.ts api output local server build stack registry import losses attempts commands library library.ts dashboard replay root-command.ts command-modules.ts program.ts run-program.ts list-main.ts main.ts",

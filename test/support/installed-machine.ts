@@ -17,6 +17,8 @@ export class InstalledMachine {
   readonly address: string;
   /** The arguments for `skein install`. */
   readonly flags: string;
+  /** Further variables for its commands and its node. */
+  readonly env: Record<string, string> = {};
   log = "";
   #worker: ChildProcess | undefined;
 
@@ -30,7 +32,8 @@ export class InstalledMachine {
   /** Runs a shell command on this machine, and returns its stdout and stderr. */
   async sh(line: string): Promise<string> {
     const { prefix } = this;
-    const env = { PATH: `${prefix}/bin:${process.env["PATH"]}`, HOME: prefix, TMPDIR: prefix };
+    const PATH = `${prefix}/bin:${process.env["PATH"]}`;
+    const env = { PATH, HOME: prefix, TMPDIR: prefix, ...this.env };
     const { stdout, stderr } = await promisify(execFile)("sh", ["-c", line], { env, cwd: prefix });
     return stdout + stderr;
   }
@@ -63,6 +66,7 @@ export class InstalledMachine {
     const worker = spawn(this.installation.runFile, {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
+      env: { ...process.env, ...this.env },
     });
     this.#worker = worker;
     for (const stream of [worker.stdout, worker.stderr]) {

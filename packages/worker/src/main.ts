@@ -80,7 +80,7 @@ let deferredShutdown: (() => void) | undefined;
 main().catch((error: unknown) => stop(errorMessage(error)));
 
 async function main(): Promise<void> {
-  maybeRefuseUpgrade();
+  await maybeRefuseUpgrade();
   checkCommandLine();
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   useBallast(stateDir);

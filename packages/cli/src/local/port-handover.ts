@@ -6,11 +6,12 @@
 
 import type { ChildProcess } from "node:child_process";
 import { unlinkSync } from "node:fs";
-import * as net from "node:net";
+import type * as net from "node:net";
 import { constants } from "node:os";
 import { join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { formatHostPrefix } from "@skein/common/model/port-address";
+import { type BoundHandle, bindWithoutListening } from "@skein/common/system/bound-socket";
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 import { sendToNode } from "./node-process.ts";
@@ -22,17 +23,11 @@ export type ServedPorts = ReadonlyMap<number, string | undefined>;
 interface Port {
   readonly loopback: string | undefined;
   /** The bound socket, on which the launcher never accepts. */
-  handle?: TcpHandle;
+  handle?: BoundHandle;
   /** Why it is not bound. */
   problem?: string;
   /** Children that were given the socket. */
   readonly given: Set<ChildProcess>;
-}
-
-/** The parts that we use of Node's internal TCP handle, which has no type declarations. */
-interface TcpHandle {
-  close(): void;
-  getsockname(into: object): number;
 }
 
 const HOST = "127.0.0.1";
@@ -163,18 +158,11 @@ export class PortHandover {
   }
 }
 
-/** Binds without listening, as Node's own cluster module does. */
-function bindTo(host: string, port: number): TcpHandle | Error {
-  const createHandle = Reflect.get(net, "_createServerHandle") as (
-    ...at: unknown[]
-  ) => TcpHandle | number;
-  const handle = wouldShadowListener(port)
+function bindTo(host: string, port: number): BoundHandle | Error {
+  const bound = wouldShadowListener(port)
     ? -constants.errno.EADDRINUSE
-    : createHandle(host, port, net.isIP(host));
-  // The bind defers EADDRINUSE until a later call, such as getsockname.
-  const status = typeof handle === "number" ? handle : handle.getsockname({});
-  if (typeof handle !== "number" && status === 0) return handle;
-  if (typeof handle !== "number") handle.close();
-  const [code = "", description = ""] = getSystemErrorMap().get(status) ?? [];
+    : bindWithoutListening(host, port);
+  if (typeof bound !== "number") return bound;
+  const [code = "", description = ""] = getSystemErrorMap().get(bound) ?? [];
   return Object.assign(new Error(`listen ${code}: ${description} ${host}:${port}`), { code });
 }

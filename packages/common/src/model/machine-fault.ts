@@ -20,6 +20,7 @@ export const machineFaultsSchema = v.pipe(
 );
 
 export type MachineCheck =
+  | "nodejs"
   | "namespaces"
   | "subordinate-ids"
   | "crun"

@@ -105,9 +105,9 @@ export async function upgradeMachine(deps: ContainerDeps, request: RouteRequest)
     return reject(400, `the timeout must be from 1 to ${UPGRADE_READY_MS_MAX} ms`);
   }
   return beginUpgrade(body.value, withinMs).then(
-    async ({ build, proceed }) => {
+    async ({ build, warnings, proceed }) => {
       // Respond first, because the upgrade stops this process.
-      await sendReply(json({ build }, 202), request.response);
+      await sendReply(json({ build, warnings }, 202), request.response);
       proceed();
       return SENT_REPLY;
     },

@@ -2,7 +2,9 @@
 import type { MachineCheckReport } from "@skein/common/api/machine-info";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import type { NodeConfig } from "@skein/common/model/node-config";
+import { explainNodeProbe } from "@skein/common/preflight/node-apis";
 import { checkSurroundings } from "@skein/common/system/preflight/check-machine";
+import { probeNodeApis } from "@skein/common/system/preflight/node-probe";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { WorkerRelay } from "../discovery/worker-relay.ts";
 import type { Cgroups } from "../engine/limits/cgroup.ts";
@@ -68,10 +70,11 @@ export class NodeDiagnosis {
     const answer = dataPlane.check();
     // A manager's dial to a silent data plane would fail, and turn on the relay.
     const reachable = answer.then((given) => given === undefined || this.#isReachable());
-    const [pong, isReachable, paths] = await Promise.all([
+    const [pong, isReachable, paths, probed] = await Promise.all([
       answer,
       reachable,
       this.#deps.paths.checkAll(reachable),
+      probeNodeApis(),
       namespaces.checks.recheck(),
     ]);
     // A black hole also fails the manager's dial, without any firewall.
@@ -84,9 +87,17 @@ export class NodeDiagnosis {
     const silent = describeSilentHelper("data plane");
     const known = this.faults().filter(({ problem }) => problem !== silent.problem);
     const relayed = [...reach.network.listRelayed(), ...(pong?.relayed ?? [])];
+    const ofNodeJs = explainNodeProbe(probed);
     return {
-      faults: [...(pong === undefined ? [silent] : []), ...known, ...faults, ...paths.faults],
+      faults: [
+        ...(pong === undefined ? [silent] : []),
+        ...known,
+        ...ofNodeJs.faults,
+        ...faults,
+        ...paths.faults,
+      ],
       notes: [
+        ...ofNodeJs.notes,
         ...notes,
         ...describeFreezer(this.#deps.cgroups.checkFreezer()),
         ...namespaces.checks.unchecked(),

@@ -41,14 +41,14 @@ export async function updateUnitsAfterTrial(installation: Installation): Promise
 export async function beginUpgrade(
   tarball: Buffer,
   withinMs: number,
-): Promise<{ readonly build: string; proceed(): void }> {
+): Promise<{ readonly build: string; readonly warnings: readonly string[]; proceed(): void }> {
   const installation = findOwnInstallation();
   if (installation === undefined) throw new Error("it was not set up by skein install");
   if (readLastUpgrade(installation)?.state === "trying")
     throw new Error("another upgrade is running");
   const program = await readPackageTarball(tarball);
   await installation.add(program);
-  await checkLoads(installation.versionPath(program.build));
+  const warnings = await checkLoads(installation.versionPath(program.build));
   const child = fork(
     join(findPackageRoot(), "packages/worker/dist/upgrade.mjs"),
     [installation.directory, program.build, String(withinMs)],
@@ -58,18 +58,30 @@ export async function beginUpgrade(
     child.once("message", resolve).once("error", reject);
     child.once("exit", () => reject(new Error("the upgrade did not start; see the node's log")));
   });
-  return { build: program.build, proceed: () => void (child.connected && child.disconnect()) };
+  return {
+    build: program.build,
+    warnings,
+    proceed: () => void (child.connected && child.disconnect()),
+  };
 }
 
-/** A version that this machine's Node.js cannot load is refused before anything restarts. */
-async function checkLoads(root: string): Promise<void> {
+/** Begins a line of the new version's error output that the user must see. */
+export const UPGRADE_WARNING_PREFIX = "Skein warning: ";
+
+/**
+ * A version that this machine's Node.js cannot load is refused before anything restarts. Returns
+ * the version's warnings.
+ */
+async function checkLoads(root: string): Promise<readonly string[]> {
   const args = [join(root, "packages/cli/bin/skein-worker"), "--help"];
-  await promisify(execFile)(process.execPath, args, { timeout: UPGRADE_STEP_MS }).catch(
-    ({ stderr = "" }: { readonly stderr?: string }) => {
-      const cause = /^(?:\w*Error|Cannot).*/m.exec(stderr)?.[0] ?? "it gave no reason";
-      throw new Error(`the new version does not load: ${cause}`);
-    },
-  );
+  const { stderr } = await promisify(execFile)(process.execPath, args, {
+    timeout: UPGRADE_STEP_MS,
+  }).catch(({ stderr = "" }: { readonly stderr?: string }) => {
+    const cause = /^(?:\w*Error|Cannot).*/m.exec(stderr)?.[0] ?? "it gave no reason";
+    throw new Error(`the new version does not load: ${cause}`);
+  });
+  const warnings = stderr.split("\n").filter((line) => line.startsWith(UPGRADE_WARNING_PREFIX));
+  return warnings.map((line) => line.slice(UPGRADE_WARNING_PREFIX.length));
 }
 
 /** Longest wait for a process to load, answer or end during an upgrade. */

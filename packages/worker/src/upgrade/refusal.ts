@@ -18,12 +18,13 @@ import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-flo
 import type { Installation } from "@skein/common/system/install/installation";
 import { CLI_SCRIPT_PATH } from "@skein/common/system/install/program-package";
 import { findOwnInstallation, readLastUpgrade } from "./begin-upgrade.ts";
+import { checkNodeForUpgrade } from "./node-check.ts";
 
 /** Exits if a running worker loads this version for an upgrade that must not begin. */
-export function maybeRefuseUpgrade(): void {
+export async function maybeRefuseUpgrade(): Promise<void> {
   const installation = findOwnInstallation();
   if (installation === undefined || installation.worker() !== process.ppid) return;
-  const reason = explainSkippedRelease(installation);
+  const reason = explainSkippedRelease(installation) ?? (await checkNodeForUpgrade(installation));
   if (reason === undefined) return;
   process.stderr.write(`Cannot run on this node: ${reason}\n`);
   process.exit(1);

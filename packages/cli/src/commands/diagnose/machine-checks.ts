@@ -7,6 +7,7 @@ import { type MachineCheckReport, SELF_NODE_ID } from "@skein/common/api/machine
 import { type ClusterProblem, isNonManagerStatus } from "@skein/common/api/status-response";
 import type { MachineFault } from "@skein/common/model/machine-fault";
 import { describeWriteFault } from "@skein/common/model/write-fault";
+import { explainNodeProbe, type NodeProbeResult } from "@skein/common/preflight/node-apis";
 import { tryWrite } from "@skein/common/system/fs/background-writes";
 import {
   checkSurroundings,
@@ -14,6 +15,7 @@ import {
   runQuickProbes,
   type SurroundingsOptions,
 } from "@skein/common/system/preflight/check-machine";
+import { probeNodeApis } from "@skein/common/system/preflight/node-probe";
 import { probeCgroups } from "@skein/common/system/preflight/probes";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -30,30 +32,41 @@ export interface MachineFindings {
   readonly notes: readonly MachineProblem[];
 }
 
+/** Pass `probed` if the command has probed Node.js already. */
 export async function checkThisMachine(
   stateDir: string,
   options: SurroundingsOptions,
+  probed?: NodeProbeResult,
 ): Promise<MachineFindings> {
   const name = (fault: MachineFault): MachineProblem => ({ object: "this machine", ...fault });
   const error = await tryWrite(stateDir);
   if (/\b(EROFS|EIO)\b/.test(error ?? ""))
     return { findings: [name(describeWriteFault(error))], notes: [] };
+  const probing = probed ?? probeNodeApis();
   const quick = runQuickProbes();
   // A local cluster runs there without containers, and nothing would remedy that.
-  if (process.platform !== "linux") return { findings: [], notes: quick.map(name) };
+  if (process.platform !== "linux") {
+    const { faults, notes } = explainNodeProbe(await probing);
+    return { findings: faults.map(name), notes: [...notes, ...quick].map(name) };
+  }
   const unchecked: MachineFault[] = [];
   const [ofContainers, { faults, notes }] = await Promise.all([
     runContainerProbes(stateDir, quick, (note) => unchecked.push(note)),
     checkSurroundings(options),
   ]);
-  const findings = [quick, ofContainers, probeCgroups() ?? [], faults].flat();
-  return { findings: findings.map(name), notes: [...notes, ...unchecked].map(name) };
+  const ofNodeJs = explainNodeProbe(await probing);
+  const findings = [ofNodeJs.faults, quick, ofContainers, probeCgroups() ?? [], faults].flat();
+  return {
+    findings: findings.map(name),
+    notes: [...ofNodeJs.notes, ...notes, ...unchecked].map(name),
+  };
 }
 
 /** Checks this machine for a node that is in no cluster. `options` are those of `skein-worker`. */
 export function checkFutureNode(
   stateDir: string,
   options: readonly string[],
+  probed?: NodeProbeResult,
 ): Promise<MachineFindings> {
   const read = (name: string): string | undefined =>
     options.includes(name) ? options[options.indexOf(name) + 1] : undefined;
@@ -64,7 +77,7 @@ export function checkFutureNode(
     read("--data-port") ?? usual?.dataPort,
   ];
   const isKernelPlane = read("--plane") === "kernel";
-  return checkThisMachine(stateDir, { isKernelPlane, untriedPorts: ports.map(Number) });
+  return checkThisMachine(stateDir, { isKernelPlane, untriedPorts: ports.map(Number) }, probed);
 }
 
 const STATUS_TIMEOUT_MS = 2000;

@@ -22,6 +22,7 @@ import {
   stopsNodeStart,
 } from "@skein/common/model/removed-switches";
 import { isBelowFloor, OLD_CLUSTER_STEPS } from "@skein/common/model/version-floor";
+import type { NodeProbeResult } from "@skein/common/preflight/node-apis";
 import { findLockHolder } from "@skein/common/system/fs/lock-file";
 import { replaceFile } from "@skein/common/system/fs/replace-file";
 import {
@@ -36,6 +37,7 @@ import {
   readPackageDirectory,
   WORKER_BUNDLE_PATH,
 } from "@skein/common/system/install/program-package";
+import { checkNodeRestart, probeNodeApis } from "@skein/common/system/preflight/node-probe";
 import { hasSystemd } from "@skein/common/system/process/systemd";
 import * as v from "valibot";
 import { ApiClient } from "../../api/client.ts";
@@ -126,12 +128,13 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
   const installation = findInstallation(flags.prefix);
   const settings = planSettings(installation, options, flags);
   const { dataDir, socket, unit } = settings;
+  const probed = await requireUsableNodeJs(dataDir);
   // A node that joins checks its machine itself, with its ports.
   const joins = remote !== undefined && (unit !== undefined || flags.service);
-  if (joins) await warnBeforeJoin(dataDir);
+  if (joins) await warnBeforeJoin(dataDir, probed);
   if (unit !== undefined) ensureLingering();
   const build = await writeFiles(installation, settings);
-  const checking = joins ? undefined : checkFutureNode(dataDir, settings.options);
+  const checking = joins ? undefined : checkFutureNode(dataDir, settings.options, probed);
   // A node that `skein join` started is restarted, under systemd if there is a unit now.
   const starts = (await stopSupervisor(installation)) || joins || unit !== undefined;
   if (unit !== undefined) await startSystemdUnit(installation, settings, unit);
@@ -153,9 +156,17 @@ async function install(options: string[], flags: InstallFlags): Promise<void> {
   } else if (!isMember(settings)) printNotice("Next, run skein swarm init or skein swarm join.");
 }
 
+/** Refuses a Node.js that would break what the node does now. The rest is warned of later. */
+async function requireUsableNodeJs(dataDir: string): Promise<NodeProbeResult> {
+  const probed = await probeNodeApis();
+  const refusal = await checkNodeRestart(probed, dataDir);
+  if (refusal === undefined) return probed;
+  throw new Error(`${refusal.problem}\nThe node was left as it is. ${refusal.remedy}`);
+}
+
 /** Plain programs need none of this, so the join goes on. Lingering may still bring cgroups. */
-async function warnBeforeJoin(dataDir: string): Promise<void> {
-  const checked = await checkThisMachine(dataDir, { isKernelPlane: false });
+async function warnBeforeJoin(dataDir: string, probed: NodeProbeResult): Promise<void> {
+  const checked = await checkThisMachine(dataDir, { isKernelPlane: false }, probed);
   const findings = checked.findings.filter(({ check }) => check !== "cgroups");
   formatMachineFindings({ findings, notes: [] }).forEach(printNotice);
 }

@@ -32,6 +32,12 @@ import { CommandError, orFail, print, printJson, printNotice } from "../shared/t
 /** `skein upgrade` waits this much beyond its timeout, for a node to stop twice and come back. */
 const UPGRADE_RETURN_MS = 180_000;
 
+/** A node of 0.17.0 sends no warnings. */
+const acceptedSchema = v.object({
+  build: v.string(),
+  warnings: v.optional(v.array(v.string()), []),
+});
+
 interface UpgradeFlags extends GlobalFlags {
   readonly node?: readonly string[];
   readonly rollback?: boolean;
@@ -132,7 +138,8 @@ async function upgradeMachine(
     content: () => Readable.from([tarball]),
   });
   if (!sent.ok) throw toCommandError(sent.error, `upgrade ${name}`);
-  const { build: to } = v.parse(v.object({ build: v.string() }), sent.value);
+  const { build: to, warnings } = v.parse(acceptedSchema, sent.value);
+  for (const warning of warnings) printNotice(escapeLine(`Warning: ${name}: ${warning}`));
   const remedy = "Check its log: journalctl -u skein";
   const deadline = performance.now() + withinMs + UPGRADE_RETURN_MS;
   while (performance.now() < deadline) {

@@ -34,12 +34,13 @@ export function runProbe(
   program: string,
   args: readonly string[],
   timeoutMs = PROBE_TIMEOUT_MS,
-): Promise<ProbeResult> {
+): Promise<ProbeResult & { readonly timedOut: boolean }> {
   return new Promise((resolve) => {
     execFile(program, args, buildOptions(timeoutMs), (failure, output, stderr) => {
       const code = failure === null ? 0 : failure.code;
       const status = typeof code === "number" ? code : undefined;
-      resolve({ status, output, error: firstLine(stderr) || `${program} ended with ${code}` });
+      const error = firstLine(stderr) || `${program} ended with ${code ?? failure?.signal}`;
+      resolve({ status, output, error, timedOut: failure?.killed === true });
     });
   });
 }

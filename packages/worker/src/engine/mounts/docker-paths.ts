@@ -9,8 +9,9 @@ import { decideBindSource, type HostBindSource } from "@skein/common/model/docke
 import { isDockerInstalled } from "@skein/common/system/install/docker-socket";
 import type { TaskMount } from "../engine.ts";
 import type { MountResolver } from "../prepare.ts";
+import { getServerDescriptor } from "./server-descriptor.ts";
 
-const PROXY_SOCKET = "api.sock";
+export const PROXY_SOCKET = "api.sock";
 const PROXY_PROGRAM = "api-proxy.mjs";
 /** Holds the listening socket, so that a proxy that was killed restarts behind the same mount. */
 const SUPERVISOR = `until "$0" --max-semi-space-size=1 ${PROXY_PROGRAM} "$1"; do
@@ -82,7 +83,7 @@ async function startApiProxy(directory: string, options: DockerPathOptions): Pro
     // The task may run as any user. No other user can enter its directory.
     await fs.chmod(temporary, 0o666);
     await fs.rename(temporary, socket);
-    const descriptor: number = Reflect.get(server, "_handle").fd;
+    const descriptor = getServerDescriptor(server);
     const child = spawn("/bin/sh", ["-c", SUPERVISOR, process.execPath, options.apiSocket], {
       cwd: directory,
       env: { PATH: process.env["PATH"] },

@@ -7,13 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import { formatMachineFault } from "@skein/common/model/machine-fault";
+import { explainMissingNodeApi } from "@skein/common/preflight/node-apis";
 import {
   probeNamespaces,
   probeNetwork,
   probeNetworkTools,
 } from "@skein/common/system/preflight/probes";
 import { findHostTool } from "@skein/common/system/process/host-tool";
-import { loadTcpBinding } from "../../dataplane/shell/sockets/raw-tcp.ts";
+import { loadTcpBinding, NO_TCP_BINDING } from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { NetTools } from "../kernel/shell/net-tools.ts";
 import { checkNftRules, PROBE_RULES_INPUT } from "../kernel/shell/probe.ts";
 import { createInnerNamespaces, type InnerNamespaces } from "./inner-namespaces.ts";
@@ -26,8 +27,11 @@ export async function checkRootlessPlane(): Promise<string | undefined> {
 
 /** Checks for the programs that an inner network needs. Undefined if all are present. */
 export async function checkInnerNetworkTools(): Promise<string | undefined> {
-  if (loadTcpBinding() === undefined)
-    return `Node.js ${process.version} cannot pass raw sockets between processes; use Node.js 22`;
+  // A node runs with the Node.js in its memory, and `probeNodeApis` tries the one on the disk.
+  if (loadTcpBinding() === undefined) {
+    const failure = { name: "raw-sockets", error: NO_TCP_BINDING } as const;
+    return formatMachineFault(explainMissingNodeApi(process.versions.node, failure));
+  }
   for (const name of ["unshare", "nsenter"]) {
     if (findHostTool(name) === "")
       return `${name} is not installed; install the package util-linux`;

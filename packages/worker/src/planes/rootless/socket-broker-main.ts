@@ -8,7 +8,11 @@ import { createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { errorMessage } from "@skein/common/error-message";
-import { loadTcpBinding, type TcpHandle } from "../../dataplane/shell/sockets/raw-tcp.ts";
+import {
+  loadTcpBinding,
+  NO_TCP_BINDING,
+  type TcpHandle,
+} from "../../dataplane/shell/sockets/raw-tcp.ts";
 import { LISTEN_BACKLOG_MAX } from "../../limits.ts";
 import { HOST_LINK_DEVICE } from "../kernel/names.ts";
 import {
@@ -84,7 +88,7 @@ function findHostLinkAddress(): string {
 }
 
 function createTcp(host = "0.0.0.0"): CreatedSocket<TcpHandle> {
-  if (binding === undefined) throw new Error("this version of Node.js has no raw TCP handles");
+  if (binding === undefined) throw new Error(NO_TCP_BINDING);
   const handle = binding.newSocket();
   // The handle has no descriptor to pass until it is bound.
   const status = handle.bind(host, 0);

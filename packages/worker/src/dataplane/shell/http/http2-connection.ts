@@ -26,7 +26,7 @@ import type { ProxyAddress, ServerAddress } from "../../proxy-header.ts";
 import type { AdmissionTicket } from "../buffer-admission.ts";
 import type { IngressClient, IngressContext } from "../ingress-context.ts";
 import { toPeer } from "../sockets/conn.ts";
-import type { TcpHandle } from "../sockets/raw-tcp.ts";
+import { getSecureHandle, markHandshakeDone } from "../tls/secure-handle.ts";
 import { GrpcCall } from "./grpc-call.ts";
 import { HttpConnection } from "./http-connection.ts";
 import { Http2StreamConn } from "./http2-stream-conn.ts";
@@ -46,11 +46,6 @@ const DOWNLOAD_BYTES_MIN = 64 * 1024;
 
 /** Headers are half the cost of shedding. A 503 needs no date (RFC 9110, 6.6.1). */
 const SHED_OPTIONS = { endStream: true, sendDate: false };
-
-interface SecureHandle extends TcpHandle {
-  /** The TCP handle below it. */
-  readonly _parent: { readonly bytesWritten: number; readonly writeQueueSize: number };
-}
 
 export class Http2Connection implements IngressClient {
   readonly #context: IngressContext;
@@ -75,8 +70,7 @@ export class Http2Connection implements IngressClient {
     this.server = server;
     this.#peer = server.header?.client ?? toPeer(socket.remoteAddress, socket.remotePort);
     this.#activeAt = context.now();
-    // Only `tls.Server` clears this flag. The session would wait for the handshake forever.
-    Reflect.set(socket, "secureConnecting", false);
+    markHandshakeDone(socket);
     // Extended CONNECT is not offered, so browsers open WebSockets with HTTP/1.1.
     this.#session = performServerHandshake(socket, {
       maxHeaderListPairs: HTTP_FIELDS_MAX,
@@ -137,7 +131,7 @@ export class Http2Connection implements IngressClient {
    * Returns true if nothing was sent since the last tick.
    */
   #readIfQuiet(): boolean {
-    const handle = this.#getHandle();
+    const handle = getSecureHandle(this.#socket);
     if (handle === null) return false;
     const { bytesWritten, writeQueueSize } = handle._parent;
     const isQuiet = writeQueueSize === 0 && bytesWritten === this.#writtenBytes;
@@ -150,7 +144,7 @@ export class Http2Connection implements IngressClient {
     // The client may read these only once it has another response.
     const isPaused = (stream: ServerHttp2Stream): boolean =>
       this.#isQuiet && stream.writableLength > 0;
-    const queuedBytes = this.#getHandle()?._parent.writeQueueSize ?? 0;
+    const queuedBytes = getSecureHandle(this.#socket)?._parent.writeQueueSize ?? 0;
     return {
       isFull: queuedBytes > 0 || this.#session.state.remoteWindowSize === 0,
       downloads: this.#open.filter((it) => isDownload(it) && !isPaused(it)).length,
@@ -158,16 +152,11 @@ export class Http2Connection implements IngressClient {
     };
   }
 
-  /** Null once the socket is destroyed. */
-  #getHandle(): SecureHandle | null {
-    return Reflect.get(this.#socket, "_handle");
-  }
-
   /** Waits for the client's end, and discards what comes before it. */
   #linger(): void {
     this.#endedAt = this.#context.now();
     // The session has stopped the handle, and the socket does not know.
-    this.#getHandle()?.readStart();
+    getSecureHandle(this.#socket)?.readStart();
     this.#socket.resume();
   }
 

@@ -3,7 +3,8 @@
  * twice per connection and twice per chunk, and needs none of it. The handles come from the
  * undocumented `process.binding`. If that is missing or has changed, `loadTcpBinding` returns
  * undefined. The proxy then uses `net.Socket`, which passes the same tests. Inner networks have no
- * such fallback, and their tasks are rejected (planes/rootless/probe.ts).
+ * such fallback, and their tasks are rejected (planes/rootless/probe.ts). `node-probe` tries
+ * whether the handles also behave as this file expects.
  */
 import { createServer, type Server, Socket, type SocketConstructorOpts } from "node:net";
 import { getSystemErrorName } from "node:util";
@@ -78,6 +79,9 @@ export const END_OF_FILE = -4095;
 /** The binding is untyped, so its members are checked before use. */
 type Unknown = Readonly<Record<string, unknown>>;
 type Constructor<T> = new (kind?: number) => T;
+
+/** Why `loadTcpBinding` returns undefined. */
+export const NO_TCP_BINDING = "process.binding is missing or has changed";
 
 export function loadTcpBinding(): TcpBinding | undefined {
   try {
