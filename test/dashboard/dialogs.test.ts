@@ -192,17 +192,6 @@ describe("dashboard: a dialog", () => {
     expect(cluster.writes.map(({ query }) => query)).to.deep.equal([{ to: "1", version: "a" }]);
   });
 
-  it("writes nothing to an older leader until it is confirmed, and says so", async () => {
-    const cluster = new MockCluster();
-    delete cluster.routes[DRY_RUN];
-    const { digest: shown, warnings, changes } = await cluster.call({ ...ROLLBACK, dryRun: true });
-    expect(warnings.join()).to.include("older version");
-    expect(changes).to.have.length(1);
-    expect(cluster.writes).to.deep.equal([]);
-    await cluster.call({ ...ROLLBACK, shown });
-    expect(cluster.writes[0]?.query).to.include({ "no-undo": "1", version: "9" });
-  });
-
   it("warns of an even number of managers, and shows a refusal to demote", async () => {
     const nodes = [buildNode("m", "manager"), buildNode("w", "worker")];
     const cluster = new MockCluster({

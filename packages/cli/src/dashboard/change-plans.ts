@@ -3,11 +3,10 @@
  * and from the leader's dry run of the request that the command sends.
  */
 import type { ApiService } from "@skein/common/api/objects";
-import type { EndpointResponse, TypedEndpoint } from "@skein/common/api/responses";
 import type { DashboardCalls } from "@skein/dashboard/calls";
 import type { ChangeReport } from "@skein/dashboard/details";
 import type { ApiClient } from "../api/client.ts";
-import { type RouteCallOptions, tryCallRoute } from "../api/typed-call.ts";
+import { tryCallRoute } from "../api/typed-call.ts";
 import { formatMoves } from "../commands/diagnose/explain.ts";
 import {
   applyUpdateFlags,
@@ -16,7 +15,7 @@ import {
 } from "../commands/service/service.ts";
 import { askAboutLosses } from "../commands/shared/accept-losses.ts";
 import type { Question } from "../commands/shared/confirm.ts";
-import { callRoute, unwrapResponse } from "../commands/shared/requests.ts";
+import { callRoute } from "../commands/shared/requests.ts";
 import { sendRollback } from "../commands/shared/undo-rollback.ts";
 import { printChanges } from "../commands/stack/report.ts";
 import { describeManagerCount, listDrainWarnings } from "../commands/swarm/node.ts";
@@ -34,20 +33,6 @@ export interface PlannedChange extends Omit<ChangeReport, "digest"> {
 
 type Params<Name extends keyof DashboardCalls> = DashboardCalls[Name]["params"];
 
-const NO_DRY_RUN = "The leader runs an older version, which cannot preview all of this change.";
-
-/** Throws the refusal that the change would get. */
-async function requestDryRun<Route extends TypedEndpoint>(
-  api: ApiClient,
-  route: Route,
-  what: string,
-  options: RouteCallOptions,
-): Promise<Partial<NonNullable<EndpointResponse<Route>>>> {
-  const response = await tryCallRoute(api, route, options);
-  if (!response.ok && response.error.code === "no-route") return Object({ Warnings: [NO_DRY_RUN] });
-  return unwrapResponse(response, what) ?? {};
-}
-
 interface ServiceUpdate {
   readonly service: string;
   readonly what: string;
@@ -60,7 +45,7 @@ async function planServiceUpdate(api: ApiClient, { service, what, edit, query }:
   const version = String(found.Version.Index);
   const request = { id: found.ID, query: { version, ...query }, body: edit(found) };
   const route = "POST /skein/v1/services/{id}/update/dry-run";
-  const { Warnings, Changed = true } = await requestDryRun(api, route, what, request);
+  const { Warnings, Changed = true } = await callRoute(api, route, what, request);
   const apply = async () =>
     (await callRoute(api, "POST /services/{id}/update", what, request)).Warnings ?? [];
   const basis = [found.ID, found.Spec];
@@ -110,8 +95,8 @@ export async function planStackRollback(
   const what = `roll back stack ${id}`;
   const { Revisions } = await callRoute(api, "GET /skein/v1/stacks/{id}", what, { id });
   const to = String(revision);
-  const dryRun = await requestDryRun(api, STACK_DRY_RUN, what, { id, query: { to } });
-  const { Changes = [], Warnings: warnings = [], Version: version } = dryRun;
+  const dryRun = await callRoute(api, STACK_DRY_RUN, what, { id, query: { to } });
+  const { Changes, Warnings: warnings, Version: version } = dryRun;
   const lines: string[] = [];
   printChanges({ Changes }, (line) => lines.push(line), String);
 
@@ -156,7 +141,7 @@ export async function planNodeUpdate(
   const version = String(found.Version.Index);
   const request = { id, query: { version }, body: { ...found.Spec, ...fields } };
   const route = "POST /skein/v1/nodes/{id}/update/dry-run";
-  const { Warnings } = await requestDryRun(api, route, what, request);
+  const { Warnings } = (await callRoute(api, route, what, request)) ?? {};
 
   const describeEffects = async (): Promise<readonly string[]> => {
     if (fields.Role !== undefined) return describeManagerCount(api, id, fields.Role);
