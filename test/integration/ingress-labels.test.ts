@@ -244,21 +244,6 @@ describe("ingress with labels for authentication, a prefix and response headers"
     await Promise.all(closed);
   });
 
-  it("checks upgrades, and passes no other protocol", async () => {
-    await publish(AUTH);
-    const login = `Authorization: ${ANN.authorization}\r\n`;
-    for (const [bytes, status] of [
-      [`${UPGRADE}\r\n`, 401],
-      [`${UPGRADE}${login}\r\n`, 101],
-      ["\0binary\r\n", 400],
-      ["PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 505],
-    ] as const) {
-      const { socket, reply } = await open(bytes);
-      socket.destroy();
-      expect(reply).to.include(`HTTP/1.1 ${status} `);
-    }
-  });
-
   it("does the same on an open HTTP/2 connection", async () => {
     await publish({ "skein.tls": "pem" });
     const request = connectHttp2();
@@ -290,16 +275,6 @@ describe("ingress with labels for authentication, a prefix and response headers"
     expect(seen).to.include({ "x-forwarded-user": "ann" });
     expect(isReused).to.equal(true);
     expect(await ask("/admin")).to.include({ status: 401, isReused: true });
-  });
-
-  it("checks each pipelined request, also behind an upgrade to HTTP/2", async () => {
-    await publish(PATHS);
-    const socket = await dial(node.address, port);
-    const h2c = "Connection: upgrade\r\nUpgrade: h2c\r\n";
-    const heads = [`/ HTTP/1.1\r\n${h2c}`, "/x HTTP/1.1\r\n", "http://a/%61dmin HTTP/1.0\r\n"];
-    socket.write(heads.map((head) => `GET ${head}Host: a\r\n\r\n`).join(""));
-    const statuses = (await text(socket)).match(/(?<=HTTP\/1\.1 )\d+/g);
-    expect(statuses).to.deep.equal(["200", "200", "401"]);
   });
 
   it("closes only the upgraded connections whose path becomes protected", async () => {

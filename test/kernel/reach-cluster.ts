@@ -54,7 +54,10 @@ export class Probe {
     });
   }
 
-  call<T>(action: "serve" | "probe" | "send" | "received", options: object = {}): Promise<T> {
+  call<T>(
+    action: "serve" | "probe" | "send" | "visit" | "received",
+    options: object = {},
+  ): Promise<T> {
     this.#last += 1;
     this.#child.send({ id: this.#last, action, options });
     return new Promise((resolve, reject) => {

@@ -1,7 +1,9 @@
 "use strict";
 /** Runs in a network namespace, and serves or probes ports there as its parent requests by IPC. */
 const dgram = require("node:dgram");
+const http2 = require("node:http2");
 const net = require("node:net");
+const tls = require("node:tls");
 
 /** A DNS query for `localhost`. The servers below reply to any bytes, so it probes them too. */
 const QUERY = Buffer.from("000101000001000000000000096c6f63616c686f73740000010001", "hex");
@@ -49,7 +51,29 @@ function send({ host, port, hex }) {
   });
 }
 
-const ACTIONS = { serve, probe, send, received: async () => received };
+/** Sends `text`, or `headers` as a request of HTTP/2. Resolves when the connection has ended. */
+function visit({ to, isTls, text, headers, timeoutMs }) {
+  return new Promise((resolve) => {
+    const secure = {
+      ...to,
+      rejectUnauthorized: false,
+      ALPNProtocols: [headers ? "h2" : "http/1.1"],
+    };
+    const socket = isTls ? tls.connect(secure) : net.connect(to);
+    const end = () => {
+      clearTimeout(timer);
+      socket.destroy();
+      resolve();
+    };
+    const timer = setTimeout(end, timeoutMs);
+    socket.on("error", end).on("close", end);
+    if (headers === undefined) return void socket.resume().write(text);
+    const session = http2.connect("http://a", { createConnection: () => socket }).on("error", end);
+    session.request(headers).on("error", end).on("close", end).end().resume();
+  });
+}
+
+const ACTIONS = { serve, probe, send, visit, received: async () => received };
 process.on("disconnect", () => process.exit());
 process.on("message", ({ id, action, options }) => {
   ACTIONS[action](options).then(

@@ -1,4 +1,7 @@
-/** Who can reach whom, on every plane: each cell of the security page's table, over TCP and UDP. */
+/**
+ * Who can reach whom, on every plane: each cell of the security page's table, over TCP and UDP, and
+ * each restriction against each way into a task (restriction-table.ts).
+ */
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { toTaskAlias } from "../../packages/worker/src/dataplane/task-alias.ts";
@@ -15,6 +18,7 @@ import {
   readSource,
 } from "./reach-source.ts";
 import { formatReachTable, type Plane } from "./reach-table.ts";
+import { findWaysAround } from "./restriction-check.ts";
 import { needRootless } from "./rootless.ts";
 
 const readPage = (name: string): string =>
@@ -121,6 +125,10 @@ for (const plane of ["loopback", "rootless", "kernel"] as const) {
       for (const machine of cluster.machines) {
         await until(DEADLINE_MS, GATEWAY, async () => (await readSource(machine, get)) === GATEWAY);
       }
+    });
+
+    it("holds each restriction on each way into a task", async () => {
+      expect(await findWaysAround(cluster)).to.deep.equal([]);
     });
 
     if (plane !== "kernel") return;

@@ -1,4 +1,7 @@
-/** Crosses every label that restricts access with every way past the ingress's checks. */
+/**
+ * Crosses every label that restricts access with the parts that could let a client past the
+ * ingress's checks. test/kernel/restriction-table.ts has the ways in, for real processes.
+ */
 import { nodeId, serviceId, taskId } from "@skein/common/ids";
 import { silentLog } from "@skein/common/io/log";
 import { mayRestrictMore } from "@skein/common/model/access";
@@ -22,6 +25,7 @@ import {
 } from "@skein/worker/dataplane/shell/passwords/request-gate";
 import { buildNftProtectedChain } from "@skein/worker/planes/kernel/protected-ports";
 import { expect } from "chai";
+import { RESTRICTIONS } from "../kernel/restriction-table.ts";
 
 /** For each label that restricts access, a value that keeps out an anonymous `CLIENT`. */
 const SAMPLES: Labels = { "skein.http.basic-auth": "users", "skein.lb.allow": "10.0.0.0/8" };
@@ -116,14 +120,21 @@ describe("the labels that restrict access", () => {
     for (const [name, { protects }] of RESTRICTING) expect(protects, name).to.be.a("string");
   });
 
+  it("each have a row in the table of ways in, also for paths if they can have some", () => {
+    const site = { office: CLIENT, firstNode: "10.0.0.1", nodes: "10.0.0.0/30" };
+    const tried = Object.values(RESTRICTIONS).flatMap(({ labels }) =>
+      Object.keys(toOptions(labels(site)).http ?? {}),
+    );
+    const fields = RESTRICTING.flatMap(([, { restricts }]) => [restricts, `${restricts}Paths`]);
+    expect(tried, "Add a row to test/kernel/restriction-table.ts").to.include.members(
+      fields.filter((field = "") => field in httpOptionsSchema.entries),
+    );
+  });
+
   for (const [name, value] of Object.entries(SAMPLES)) {
     describe(name, () => {
       const labels = { [name]: value };
       const open = { "skein.protocol": "http" };
-
-      it("refuses a request", async () => {
-        expect(await admit([labels], "/")).to.have.property("refusal");
-      });
 
       it("refuses another spelling of its prefix or host at an open neighbor", async () => {
         const byPath = [open, { ...labels, "skein.http.path": "/admin" }];

@@ -2,6 +2,7 @@
 import { type IpRange, isInIpRanges, parseIpAddress } from "@skein/common/ip-ranges";
 import { toIpRanges } from "@skein/common/model/allow-list";
 import type { HttpOptions } from "@skein/common/model/http-labels";
+import { admitsContainer, type ContainerClient } from "./cluster-clients.ts";
 import { buildErrorResponse, type OwnResponse } from "./http/http-rewrite.ts";
 import { isOnPaths } from "./http/path-guard.ts";
 import type { RequestOrigin } from "./http/real-client.ts";
@@ -30,7 +31,7 @@ const UNKNOWN: OwnResponse = {
 /** Undefined if the client may pass. A connection that Skein does not read has no `target`. */
 export function findAddressRefusal(
   http: HttpOptions | undefined,
-  { client, isClientUnknown }: RequestOrigin,
+  { client, isClientUnknown, container }: RequestOrigin,
   target: string | undefined,
 ): OwnResponse | undefined {
   if (http?.allow === undefined) return undefined;
@@ -39,5 +40,18 @@ export function findAddressRefusal(
 
   const ranges = parsed.get(http.allow) ?? toIpRanges(http.allow);
   parsed.set(http.allow, ranges);
+  if (container !== undefined) {
+    return admitsContainer(ranges, client.address, container) ? undefined : refuse(container);
+  }
   return isInIpRanges(ranges, parseIpAddress(client.address)) ? undefined : NOT_LISTED;
+}
+
+/** The access log shows a container's own address, which changes. So this names one that stays. */
+function refuse({ dialled }: ContainerClient): OwnResponse {
+  const cause = "a client on this node needs the node's exact address in the allow list";
+  const remedy =
+    dialled === undefined
+      ? "Call that address without a proxy, and add it to the service label skein.lb.allow."
+      : `Add ${dialled} to the service label skein.lb.allow.`;
+  return { refused: "node-not-listed", ...buildErrorResponse(403, cause, remedy) };
 }

@@ -4,6 +4,7 @@ import type { IngressSettings } from "@skein/common/model/ingress-settings";
 import type { ServiceRoute } from "@skein/common/model/routes";
 import { expect } from "chai";
 import fc from "fast-check";
+import { ClusterClients } from "./cluster-clients.ts";
 import { parseRequestHeadText } from "./http/http-head.ts";
 import { buildErrorResponse } from "./http/http-rewrite.ts";
 import { IngressPolicy } from "./ingress-policy.ts";
@@ -20,7 +21,8 @@ const ROUTE: ServiceRoute = {
 
 function create(ingress: IngressSettings, table: Partial<ServedTable> = {}) {
   const state = { now: 0, logged: 0 };
-  const policy = new IngressPolicy({ write: () => void (state.logged += 1) }, () => state.now);
+  const log = { write: () => void (state.logged += 1) };
+  const policy = new IngressPolicy(log, () => state.now, new ClusterClients());
   policy.update({ routes: [], ingress, ...table });
   return { policy, state };
 }
@@ -112,7 +114,8 @@ describe("the ingress behind a proxy", () => {
   it("expects a PROXY header from trusted addresses, on chosen ports in ingress mode", () => {
     const expects = (ports: number[], address: string, route = ROUTE): boolean => {
       const { policy } = create({ trustedProxies, proxyProtocolPorts: ports }, { routes: [route] });
-      return policy.expectsProxyHeader(80, { peer: () => ({ address, port: 1 }) });
+      const server = { address: "192.0.2.200", port: 80 };
+      return policy.expectsProxyHeader(server, { peer: () => ({ address, port: 1 }) });
     };
     expect([expects([80], "10.0.0.1"), expects([], "10.0.0.1")]).to.deep.equal([true, true]);
     expect([expects([81], "10.0.0.1"), expects([], "10.0.1.1")]).to.deep.equal([false, false]);

@@ -1,7 +1,8 @@
 /** Applies the cluster's ingress settings to this node's connections and requests. */
 import type { Log, LogLevel } from "@skein/common/io/log";
-import { type IpRange, isInIpRanges, parseIpAddress, parseIpRange } from "@skein/common/ip-ranges";
+import { type IpRange, parseIpRange } from "@skein/common/ip-ranges";
 import { expectsProxyHeader, type IngressSettings } from "@skein/common/model/ingress-settings";
+import type { ClusterClients } from "./cluster-clients.ts";
 import type { RequestHead } from "./http/http-head.ts";
 import { type Advice, describeStatus, type OwnResponse } from "./http/http-rewrite.ts";
 import { HTTP_IDLE_MS } from "./http/limits.ts";
@@ -24,6 +25,7 @@ export class IngressPolicy {
   idleTimeoutMs = HTTP_IDLE_MS;
   readonly #log: Log;
   readonly #now: () => number;
+  readonly #clients: ClusterClients;
   #settings: IngressSettings = {};
   #trusted: readonly IpRange[] | undefined;
   #hostModePorts: readonly number[] = [];
@@ -33,9 +35,10 @@ export class IngressPolicy {
   readonly #logged = new Set<string>();
   #loggedSince = 0;
 
-  constructor(log: Log, now: () => number) {
+  constructor(log: Log, now: () => number, clients: ClusterClients) {
     this.#log = log;
     this.#now = now;
+    this.#clients = clients;
   }
 
   update({ routes, ingress = {}, isStopping, hasAllKeys }: ServedTable): void {
@@ -59,20 +62,28 @@ export class IngressPolicy {
   }
 
   /** The header is required where it is allowed. Otherwise a proxy's client could send its own. */
-  expectsProxyHeader(port: number, conn: { peer(): ProxyAddress }): boolean {
+  expectsProxyHeader(server: ServerAddress, conn: { peer(): ProxyAddress }): boolean {
+    const { port } = server;
     if (this.#trusted === undefined || !expectsProxyHeader(this.#settings, port)) return false;
     if (this.#hostModePorts.includes(port)) return false;
-    return this.isTrusted(conn.peer());
+    return this.isTrusted(conn.peer().address, server);
   }
 
-  isTrusted({ address }: ProxyAddress): boolean {
-    return this.#trusted !== undefined && isInIpRanges(this.#trusted, parseIpAddress(address));
+  isTrusted(address: string, server: ServerAddress): boolean {
+    if (this.#trusted === undefined) return false;
+    return this.#clients.isTrusted(this.#trusted, address, server.address);
   }
 
   /** A connection that Skein does not read has no `head`. */
   findOrigin(ends: ConnectionEnds, isTls: boolean, head?: RequestHead): RequestOrigin {
     const origin = this.#followProxies(ends, isTls, head);
-    return isRelayedByLauncher(ends) ? { ...origin, isClientUnknown: true } : origin;
+    if (isRelayedByLauncher(ends)) return { ...origin, isClientUnknown: true };
+
+    const { server, peer } = ends;
+    const { address } = origin.client;
+    const isDirect = server.header === undefined && origin.client === peer;
+    const container = this.#clients.findContainer(address, isDirect ? server.address : undefined);
+    return container === undefined ? origin : { container, ...origin };
   }
 
   #followProxies(ends: ConnectionEnds, isTls: boolean, head?: RequestHead): RequestOrigin {
@@ -83,7 +94,8 @@ export class IngressPolicy {
     // A proxy that cannot name its client still relays that client's headers.
     if (header !== undefined && header.client === undefined)
       return { ...direct, isClientUnknown: true };
-    return findRequestOrigin(this.#trusted, direct, head, header !== undefined);
+    const isTrusted = (address: string): boolean => this.isTrusted(address, server);
+    return findRequestOrigin(isTrusted, direct, head, header !== undefined);
   }
 
   isHealthCheck({ target }: Pick<RequestHead, "target">): boolean {

@@ -14,6 +14,7 @@ import { chooseDnsPort } from "../dns/shell/port.ts";
 import type { DnsServerOptions } from "../dns/shell/server.ts";
 import type { PoolMonitor } from "../pools/pool-monitor.ts";
 import type { BufferBudget } from "../pools/shell/buffer-budget.ts";
+import { createContainerSources } from "./container-sources.ts";
 import { TaskLinks } from "./links/task-links.ts";
 import type { OwnNode } from "./loopback/direct-routes.ts";
 import { LoopbackPlaneConnector } from "./loopback/loopback-connector.ts";
@@ -58,6 +59,7 @@ export function createPlaneExtension(options: PlaneExtensionOptions): DataPlaneE
   const parts = () => [overlay, connector?.gateway, access];
   return {
     connector: access?.connector ?? connector,
+    containers: createContainerSources(pool, (source) => overlay?.isRoutedTask(source) === true),
     frames,
     reloadFaults: () => links?.reload(),
     retire: () => {

@@ -5,12 +5,8 @@
  * F1. Each proxy appends the address that it got the request from. An entry is believed only if all
  *     addresses to its right are trusted, so nothing that a client writes is believed.
  */
-import {
-  formatIpAddress,
-  type IpRange,
-  isInIpRanges,
-  parseIpAddress,
-} from "@skein/common/ip-ranges";
+import { formatIpAddress, parseIpAddress } from "@skein/common/ip-ranges";
+import type { ContainerClient } from "../cluster-clients.ts";
 import type { ProxyAddress } from "../proxy-header.ts";
 import type { RequestHead } from "./http-head.ts";
 
@@ -24,6 +20,7 @@ export interface RequestOrigin {
   readonly isHttps: boolean;
   /** `client` is only a proxy or relay, which has not named its own client. */
   readonly isClientUnknown?: boolean;
+  readonly container?: ContainerClient;
 }
 
 /**
@@ -31,13 +28,13 @@ export interface RequestOrigin {
  * header. A connection that Skein does not read has no `head`.
  */
 export function findRequestOrigin(
-  trusted: readonly IpRange[],
+  isTrusted: (address: string) => boolean,
   direct: RequestOrigin,
   head: RequestHead | undefined,
   isNamed: boolean,
 ): RequestOrigin {
   let { client } = direct;
-  if (!isInIpRanges(trusted, parseIpAddress(client.address))) return direct;
+  if (!isTrusted(client.address)) return direct;
   let isClientUnknown = !isNamed;
   if (head === undefined) return { client, isHttps: direct.isHttps, isClientUnknown };
 
@@ -48,7 +45,7 @@ export function findRequestOrigin(
     isClientUnknown = address === undefined;
     if (address === undefined) break;
     client = { address: formatIpAddress(address), port: Number(port) % 65_536 };
-    if (!isInIpRanges(trusted, address)) break; // F1
+    if (!isTrusted(client.address)) break; // F1
     proxies += 1;
   }
   const schemes = listEntries(head, "x-forwarded-proto");

@@ -12,6 +12,7 @@ import type { MetricsRegistry } from "@skein/common/system/telemetry/metrics";
 import type { PoolMonitor } from "../../pools/pool-monitor.ts";
 import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import { reportPoolShortages } from "../../pools/shell/report-shortages.ts";
+import { ClusterClients } from "../cluster-clients.ts";
 import {
   DataPlane,
   type DataPlaneEffect,
@@ -26,6 +27,7 @@ import type { DataPlaneExtension, OverlayExtension } from "./extension.ts";
 import { type AccessLogs, openAccessLogs } from "./http/access-logs.ts";
 import { SiteProber } from "./http/site-prober.ts";
 import { Ingress } from "./ingress.ts";
+import type { IngressDeps } from "./ingress-context.ts";
 import { ListenAddressWatcher } from "./listen-addresses.ts";
 import { PasswordThread } from "./passwords/password-thread.ts";
 import { PortProbes } from "./probes/port-probes.ts";
@@ -83,6 +85,7 @@ export class DataPlaneHost {
   readonly #plane: DataPlane;
   /** A report of the ports waits for a burst of changes to end. */
   #isPortReportDue = false;
+  readonly #clients: ClusterClients;
   readonly #ingress: Ingress;
   readonly #accessLogs: AccessLogs;
   readonly #streams: StreamServer;
@@ -127,21 +130,8 @@ export class DataPlaneHost {
     const connectUdp = connector?.connectUdp ?? dialUdp;
     this.#probes = new PortProbes(tcp.connect);
     this.#accessLogs = openAccessLogs({ directory: options.accessDirectory, log, metrics });
-    const files = { accessLogs: this.#accessLogs, log, metrics, clock };
-    const passwords = new PasswordThread(files, options.passwordProgram);
-    const backends = { tcp, connectUdp, dialer: this.#dialer, passwords };
-    const { roundRobinPath, stateDirectory } = options;
-    this.#ingress = new Ingress({
-      address: config.address,
-      stateDirectory,
-      findRoute: (port, request) => plane.findRoute(port, request),
-      monitor: options.monitor,
-      reportFailing: (services) => options.post({ kind: "fault", name: "requests", services }),
-      ...backends,
-      ...files,
-      ...shared,
-      ...(roundRobinPath !== undefined && { roundRobinPath }),
-    });
+    this.#clients = new ClusterClients(this.#extension.containers);
+    this.#ingress = this.#createIngress({ tcp, connectUdp, ...shared });
     this.#streams = this.#createStreamServer({ tcp, connectUdp, ...shared });
     this.#siteProber = this.#createSiteProber(tcp);
     this.#metrics = new DataPlaneMetrics(metrics);
@@ -157,6 +147,27 @@ export class DataPlaneHost {
     );
     this.#listener = this.#listen();
     this.#shortageReports = this.#reportShortages();
+  }
+
+  #createIngress(
+    deps: Pick<IngressDeps, "tcp" | "connectUdp" | "buffers" | "nextId" | "submit">,
+  ): Ingress {
+    const { config, log, metrics, clock, monitor, post } = this.#options;
+    const { passwordProgram, roundRobinPath, stateDirectory } = this.#options;
+    const files = { accessLogs: this.#accessLogs, log, metrics, clock };
+    return new Ingress({
+      address: config.address,
+      clients: this.#clients,
+      dialer: this.#dialer,
+      passwords: new PasswordThread(files, passwordProgram),
+      stateDirectory,
+      findRoute: (port, request) => this.#plane.findRoute(port, request),
+      monitor,
+      reportFailing: (services) => post({ kind: "fault", name: "requests", services }),
+      ...files,
+      ...deps,
+      ...(roundRobinPath !== undefined && { roundRobinPath }),
+    });
   }
 
   #createStreamServer(
@@ -192,6 +203,7 @@ export class DataPlaneHost {
     }
     if (message.kind === "scrape") this.#ingress.reportBytes();
     if (message.kind === "certificate") return this.#ingress.certificate(message);
+    if (message.kind === "hosts") this.#clients.setNodes(message.hosts);
     if (message.kind === "task-gone") this.#probes.forget(message.taskId);
     if (message.kind === "withdraw")
       void this.#ingress.drainHanded().then(() => this.#options.post({ kind: "withdrawn" }));

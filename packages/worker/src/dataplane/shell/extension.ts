@@ -4,6 +4,7 @@
  */
 import type { LinkAcceptor } from "@skein/common/io/network";
 import type { ServiceRoute } from "@skein/common/model/routes";
+import type { ContainerSources } from "../cluster-clients.ts";
 import type { DnsClientMessage, MessageToDataPlane, OverlayOptionsMessage } from "../protocol.ts";
 import type { Conn, TcpBackend } from "./sockets/conn.ts";
 import type { StreamDialer } from "./streams/stream-dialer.ts";
@@ -41,6 +42,7 @@ export interface DataPlaneExtension {
   retire?(): void;
   connections?(): number;
   readonly connector?: TaskConnector | undefined;
+  readonly containers?: ContainerSources;
   readonly configure?: (message: DnsClientMessage | OverlayOptionsMessage) => void;
   /** Reads the faults of links again. Only a local cluster has any. */
   reloadFaults?(): void;

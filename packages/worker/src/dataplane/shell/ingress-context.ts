@@ -5,6 +5,7 @@ import type { IngressOptions } from "@skein/common/model/ingress-options";
 import type { Transport } from "@skein/common/model/routes";
 import type { BufferBudget } from "../../pools/shell/buffer-budget.ts";
 import type { ArraySetMember } from "../array-set.ts";
+import type { ClusterClients } from "../cluster-clients.ts";
 import type { DataPlane, DataPlaneInput } from "../dataplane.ts";
 import type { AccessLogRecord } from "../http/access-log.ts";
 import type { ClientPacer } from "../http/client-pacer.ts";
@@ -39,6 +40,7 @@ export interface IngressDeps extends LoadShedderDeps {
   readonly dialer: StreamDialer;
   readonly buffers: BufferBudget;
   readonly findRoute: DataPlane["findRoute"];
+  readonly clients: ClusterClients;
   readonly passwords: PasswordChecker;
   readonly log: Log;
   readonly metrics: Metrics;

@@ -90,7 +90,7 @@ export class Ingress {
     this.#deps = deps;
     this.#pool = new HttpConnectionPool(() => deps.clock.now());
     this.#sessions = new HttpConnectionPool(() => deps.clock.now());
-    this.policy = new IngressPolicy(deps.log, () => deps.clock.now());
+    this.policy = new IngressPolicy(deps.log, () => deps.clock.now(), deps.clients);
     this.#tick();
     const { tcp, connectUdp, dialer, submit, nextId } = deps;
     this.#context = {
@@ -342,8 +342,7 @@ export class Ingress {
 
   #accepted(server: ServerAddress, conn: Conn): void {
     this.#context.shedder.accepted();
-    if (!this.policy.expectsProxyHeader(server.port, conn))
-      return this.#secure(server, conn, EMPTY);
+    if (!this.policy.expectsProxyHeader(server, conn)) return this.#secure(server, conn, EMPTY);
     new ProxyHeaderReader(this.#context, conn, (header, early) =>
       this.#secure({ header, sender: conn.peer().address, ...server }, conn, early),
     );

@@ -169,7 +169,8 @@ export class TcpConnection implements BackendRequester, IngressClient {
   #onSilence(): void {
     if (this.#findRefusal() === undefined) return this.#requestBackend();
     // A proxy opens connections ahead of its requests, and names the client in each request.
-    if (this.#context.policy.isTrusted(this.#peer())) return this.#becomeHttp();
+    if (this.#context.policy.isTrusted(this.#peer().address, this.server))
+      return this.#becomeHttp();
     this.#sniffTimer = setTimeout(() => this.#becomeTcp(), SNIFF_PAUSE_MS);
   }
 

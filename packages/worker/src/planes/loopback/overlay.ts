@@ -9,7 +9,7 @@ import type { Log } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type { Random } from "@skein/common/io/random";
 import type { PlaneName } from "@skein/common/model/cluster";
-import type { ServiceRoute } from "@skein/common/model/routes";
+import { listAddressedTasks, type ServiceRoute } from "@skein/common/model/routes";
 import { getGatewayAddress, isInSubnet, sharesNodeNetwork } from "../../agent/address.ts";
 import { toServiceName } from "../../agent/service-name.ts";
 import type {
@@ -91,6 +91,8 @@ export class OverlayServices {
   readonly #isShared: boolean;
   #names = new DnsNameTable([], IDENTITY_ADDRESS_MAPPER);
   #table: readonly ServiceRoute[] = [];
+  /** This node's addresses in `#table`. Built at the first use after a change. */
+  #ownAddresses: ReadonlySet<string> | undefined;
 
   constructor(options: OverlayOptions) {
     this.#options = options;
@@ -164,6 +166,19 @@ export class OverlayServices {
     return this.#dnsClients.findService(address);
   }
 
+  /** True on the kernel plane for an address of this node's tasks and attached containers. */
+  isRoutedTask(address: string): boolean {
+    const { plane, self } = this.#options;
+    if (plane !== "kernel" || sharesNodeNetwork(address)) return false;
+    this.#ownAddresses ??= new Set(
+      this.#table
+        .flatMap(listAddressedTasks)
+        .filter(({ nodeId }) => nodeId === self)
+        .flatMap((task) => [task, ...(task.networks ?? [])].map((each) => each.address)),
+    );
+    return this.#dnsClients.has(address) || this.#ownAddresses.has(address);
+  }
+
   findDirectTarget(address: string): string | undefined {
     return this.#shared?.findDirectTarget(address);
   }
@@ -231,6 +246,7 @@ export class OverlayServices {
   #routes(routes: readonly ServiceRoute[]): void {
     if (!this.#isShared) this.#names = new DnsNameTable(routes, IDENTITY_ADDRESS_MAPPER);
     this.#table = routes;
+    this.#ownAddresses = undefined;
     this.#options.links?.addresses.replace(routes);
     this.#inner.replace(routes);
     this.#listen();
