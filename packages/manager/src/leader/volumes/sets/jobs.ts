@@ -13,7 +13,7 @@ import { isSetLabeled } from "./coverage.ts";
 import { isSetLocked } from "./holds.ts";
 import { findMissingImages, findSetFault, findSnapshotKeep, listSetServices } from "./members.ts";
 import { type Place, runsVolumeJobs } from "./rows.ts";
-import { isRetiredCopyInUse, isSetSound, isStandbyAwaited } from "./standbys.ts";
+import { isRetiredCopyInUse, isSetSound, isStandbyAwaited, mayGetFiles } from "./standbys.ts";
 import { listTargetVolumes } from "./switch.ts";
 
 type PlacedJob = readonly [Place | undefined, VolumeJob];
@@ -43,7 +43,7 @@ export function listNodeJobs(view: ClusterView, nodeId: NodeId): readonly Volume
 function listSetJobs(view: ClusterView, set: VolumeSet): readonly PlacedJob[] {
   const { operation } = set;
   return [
-    ...listReceives(set),
+    ...listReceives(view, set),
     ...(operation ? listOperationJobs(view, set, operation) : listRecurringJobs(view, set)),
     ...listDiscards(view, set),
   ];
@@ -53,12 +53,14 @@ function head({ id: setId, epoch }: VolumeSet, id: string) {
   return { id, setId, epoch };
 }
 
-function listReceives(set: VolumeSet): readonly PlacedJob[] {
+function listReceives(view: ClusterView, set: VolumeSet): readonly PlacedJob[] {
   const { owner, operation, standby, nextStandby } = set;
   const isMoving = operation?.kind === "move" && operation.previous === undefined;
   // A promotion still takes what the owner has sent, until the standby is sealed.
   const isOpen = operation === undefined || operation.phase === "fencing";
-  const open = isOpen ? [standby, nextStandby] : [];
+  const open = isOpen
+    ? [standby, nextStandby].filter((one) => one && mayGetFiles(view, set, one))
+    : [];
   return (isMoving ? [operation.target] : open).flatMap((one): PlacedJob[] => {
     if (one === undefined || owner === undefined) return [];
     const id = `${one.id}/receive/${set.epoch}`;

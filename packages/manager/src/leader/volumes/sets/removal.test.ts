@@ -1,3 +1,4 @@
+import { must } from "@skein/common/assert";
 import { nodeId } from "@skein/common/ids";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { expect } from "chai";
@@ -5,7 +6,7 @@ import { describeVolumeSet } from "../../../api/volumes/set-status/listing.ts";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { markDamaged } from "./attempts.ts";
 import { MINUTE, SetCluster, SNAPSHOTS } from "./cluster.testing.ts";
-import { patchRow, retireStandbys, writeSets } from "./rows.ts";
+import { patchRow, retireStandby, retireStandbys, writeSets } from "./rows.ts";
 
 const ONLY_COPY = "it may be the only copy of its data";
 
@@ -59,6 +60,32 @@ describe("the standby of a removed volume", () => {
       cluster.apply(writeSets(change(cluster.set())));
       cluster.lose("w1", "data", true);
       expect(listFates(cluster)).to.deep.equal([reason]);
+    });
+  }
+
+  /** The owner's clock is an hour ahead, and a retired standby has another snapshot of it. */
+  function addRetired(set: VolumeSet, step: number): VolumeSet {
+    const { standby, offsite } = set;
+    const sent = must(standby?.snapshot, "a snapshot");
+    const takenAt = sent.takenAt + 60 * MINUTE;
+    const sequences = { [set.directories[0]?.identity ?? ""]: 1 + step };
+    const snapshot = { ...sent, takenAt: takenAt + step, sequences };
+    const other = { id: "other", nodeId: nodeId("w3"), nodeName: "w3", snapshot };
+    return patchRow(set, {
+      standby: standby && { ...standby, snapshot: { ...sent, takenAt } },
+      offsite: offsite && { ...offsite, takenAt },
+      retired: [...retireStandby(other, 0, "keep")],
+    });
+  }
+  for (const [step, age, fate] of [
+    [-1, "older", "deleted"],
+    [1, "newer", ONLY_COPY],
+  ] as const) {
+    it(`is judged by sequence numbers if the clock is ahead and a retired one is ${age}`, () => {
+      const cluster = createSaved();
+      cluster.apply(writeSets(addRetired(cluster.set(), step)));
+      cluster.lose("w1", "data", true);
+      expect(listFates(cluster)).to.deep.equal([fate, fate]);
     });
   }
 

@@ -56,7 +56,14 @@ function isSavedOffsite(set: VolumeSet, { name, identity }: VolumeDirectory): bo
   if (!offsite?.stored?.volumes.includes(name)) return false;
 
   const isDamaged = backups?.verifiedAt === 0 || (offsiteLoss?.at ?? 0) > offsite.savedAt;
-  return !isDamaged && snapshots.every(({ takenAt }) => isCoveredOffsite(set, takenAt));
+  if (isDamaged) return false;
+
+  // A directory's sequence numbers order its snapshots, even if its node's clock is ahead.
+  const sent = snapshots.find(({ takenAt }) => takenAt === offsite.takenAt)?.sequences?.[identity];
+  return snapshots.every(
+    ({ takenAt, sequences }) =>
+      isCoveredOffsite(set, takenAt) || (sequences?.[identity] ?? Infinity) < (sent ?? 0),
+  );
 }
 
 /** The identities of the directories that a standby has copied, or was about to. */

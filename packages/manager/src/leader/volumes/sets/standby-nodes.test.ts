@@ -4,6 +4,7 @@ import { findOffsiteProblems } from "../../../api/status/offsite-problems.ts";
 import { findSetProblems } from "../../../api/volumes/set-status/problems.ts";
 import { listDataPlaces } from "../../../backups/data-list.ts";
 import { DATA, MINUTE, SetCluster, SNAPSHOTS } from "./cluster.testing.ts";
+import { listNodeJobs } from "./jobs.ts";
 import { planDiscard, planMove, planPromote, planRestore } from "./requests.ts";
 
 const HOUR = 60 * MINUTE;
@@ -64,6 +65,20 @@ describe("the node of an automatic standby (S11)", () => {
     const cluster = allow(begin(["w1", "w2"]), "w1");
     expect(cluster.jobs()).to.deep.equal(["w1 capture snapshot", "w2 discard"]);
     expectPresentBackup(cluster, "w1");
+  });
+
+  it("refuses the first copy if a constraint excludes it while the owner is silent", () => {
+    const cluster = lose(begin(["w1", "w2"]), "w1");
+    const listKinds = () => listNodeJobs(cluster.view, nodeId("w2")).map(({ kind }) => kind);
+    expect(listKinds()).to.deep.equal(["receive"]);
+    expect(allow(cluster, "w1").set().standby?.nodeId).to.equal("w2");
+    expect(listKinds()).to.deep.equal([]);
+  });
+
+  it("changes from an excluded node to an allowed one that has its own copy", () => {
+    const cluster = begin(["w1", "w2"]).work();
+    cluster.put("w3", "data");
+    expect(allow(cluster, "w1", "w3").work().set().standby?.nodeId).to.equal("w3");
   });
 
   it("is the owner after the only other allowed node has failed", () => {

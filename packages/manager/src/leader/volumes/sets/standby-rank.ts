@@ -1,7 +1,14 @@
 /** Decides how well a node suits a set's standby. */
 
 /** Lower is better. `allowed`: the set could be promoted there as it is. */
-export const RANKS = { allowed: 0, elsewhere: 1, owner: 2, failing: 3, unusable: 4 } as const;
+export const RANKS = {
+  allowed: 0,
+  occupied: 1,
+  barred: 2,
+  owner: 3,
+  failing: 4,
+  unusable: 5,
+} as const;
 
 export interface StandbyCandidate {
   readonly isOwner: boolean;
@@ -10,13 +17,16 @@ export interface StandbyCandidate {
   /** Its disk is full, or it has failed to take several snapshots. */
   readonly isFailing: boolean;
   readonly hasOffsiteBackups: boolean;
-  readonly isPromotable: boolean;
+  /** A constraint, a platform or a reservation keeps the set's services from it. */
+  readonly isBarred: boolean;
+  /** It has its own copy of one of the volumes, as every node of a global service has. */
+  readonly hasOwnCopy: boolean;
   /** A label asks for the standby, the services may run there, or an earlier standby is there. */
   readonly isAdmitted: boolean;
 }
 
 export function rankStandbyCandidate(candidate: StandbyCandidate): number {
-  const { isOwner, isHolder, isFailing, hasOffsiteBackups, isPromotable } = candidate;
+  const { isOwner, isHolder, isFailing, hasOffsiteBackups, isBarred, hasOwnCopy } = candidate;
 
   // S11. A standby that has the files already may stay.
   if (!candidate.isAdmitted && !isOwner && !isHolder) return RANKS.unusable;
@@ -31,8 +41,11 @@ export function rankStandbyCandidate(candidate: StandbyCandidate): number {
   // A standby beside the volume serves backups, but is lost with the volume's disk.
   if (isOwner) return RANKS.owner;
 
-  // The data survives the owner, but the user must act before a promotion.
-  if (!isPromotable) return RANKS.elsewhere;
+  // The data survives the owner, but lies where the user has kept its services from.
+  if (isBarred) return RANKS.barred;
+
+  // The user must give up the node's own copy before a promotion.
+  if (hasOwnCopy) return RANKS.occupied;
 
   return RANKS.allowed;
 }

@@ -140,20 +140,22 @@ describe("the rank of a standby's node", () => {
     isHolder: false,
     isFailing: false,
     hasOffsiteBackups: false,
-    isPromotable: true,
+    isBarred: false,
+    hasOwnCopy: false,
     isAdmitted: true,
   };
   const failingHolder = { isFailing: true, isHolder: true };
-  const excluded = { isAdmitted: false, isPromotable: false };
+  const excluded = { isAdmitted: false, isBarred: true };
   const cases: readonly [string, Partial<StandbyCandidate>, keyof typeof RANKS][] = [
     ["a failing node with the last copy", failingHolder, "owner"],
     ["the same with backups", { ...failingHolder, hasOffsiteBackups: true }, "failing"],
     ["a failing owner", { ...failingHolder, isOwner: true }, "failing"],
     ["a failing node without a snapshot", { isFailing: true }, "failing"],
-    ["the owner", { isOwner: true, isPromotable: false }, "owner"],
-    ["a node that the service cannot use", { isPromotable: false }, "elsewhere"],
+    ["the owner", { isOwner: true, hasOwnCopy: true }, "owner"],
+    ["a node that the service cannot use", { isBarred: true }, "barred"],
+    ["a node with its own copy", { hasOwnCopy: true }, "occupied"],
     ["an excluded node", { isAdmitted: false }, "unusable"],
-    ["the same with the snapshot", { ...excluded, isHolder: true }, "elsewhere"],
+    ["the same with the snapshot", { ...excluded, isHolder: true }, "barred"],
     ["an excluded owner", { ...excluded, isOwner: true }, "owner"],
     ["the standby's healthy node", { isHolder: true }, "allowed"],
     ["any other node", {}, "allowed"],

@@ -6,6 +6,7 @@
  *       while the owner is ready and has the set's directories. The removal of its volumes can be
  *       such a request (removal.ts). A newer snapshot on the owner's disk alone is not enough.
  *   S11. An automatic standby is created only on the owner, or where the set's services may run.
+ *        It gets its first files nowhere else.
  */
 
 import type { Node } from "@skein/common/model/node";
@@ -179,7 +180,8 @@ function rankStandbyNode(
     isHolder,
     isFailing: isFailing || node.description.diskFull === true,
     hasOffsiteBackups: getOffsitePlan(view) !== undefined,
-    isPromotable: !hasOwnCopy && !explainBarred(view, set, node),
+    isBarred: explainBarred(view, set, node) !== undefined,
+    hasOwnCopy,
     isAdmitted: isReturning || isSetLabeled(view, set) || admitsSetServices(view, set, node),
   });
 }
@@ -199,6 +201,15 @@ export function explainUnpromotable(
 export function isStandbyMisplaced(view: ClusterView, set: VolumeSet): boolean {
   const isAutomatic = isSetScheduled(view, set) && !isSetLabeled(view, set);
   return isAutomatic && explainUnpromotable(view, set) !== undefined;
+}
+
+/**
+ * S11. An empty standby whose node becomes excluded is replaced, but not while the owner is silent
+ * (S5). That owner may still be sending, so the standby's node must refuse it.
+ */
+export function mayGetFiles(view: ClusterView, set: VolumeSet, standby: Standby): boolean {
+  if (standby.snapshot !== undefined || isSetLabeled(view, set)) return true;
+  return explainUnpromotable(view, set, standby) === undefined;
 }
 
 /** A drain or a pause is temporary, so it does not count. */
