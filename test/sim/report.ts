@@ -14,8 +14,15 @@ export interface SeedReport {
   /** The clients' answered reads plus their writes. */
   readonly operations: number;
   readonly counts: Counts;
-  /** How often each exception to the checks was used. A zero is no fault here. */
-  readonly excuses?: Counts;
+  readonly excuses?: ExcuseReport;
+}
+
+/** What a run made of the exceptions to its checks (excuses.ts). */
+export interface ExcuseReport {
+  /** How often each was used. A zero is no fault here. */
+  readonly counts: Counts;
+  /** Each of these was the only excuse for some breach, so the run fails without it. */
+  readonly needed: readonly string[];
 }
 
 /** A failed seed, with its trace up to the failure. `cause` is the check that failed. */
@@ -47,7 +54,7 @@ export function zeros(counts: Counts): readonly string[] {
 }
 
 export function sumExcuses(reports: readonly Pick<SeedReport, "excuses">[]): Counts {
-  return sumCounts(reports.map(({ excuses = {} }) => ({ counts: excuses })));
+  return sumCounts(reports.flatMap(({ excuses }) => excuses ?? []));
 }
 
 export function describeCounts(counts: Counts): string {

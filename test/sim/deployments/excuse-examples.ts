@@ -1,12 +1,8 @@
-/** For each excuse, a round that needs it. An excuse that no round needs should be removed. */
+/** For each excuse, a round that needs it. */
+import type { ExcuseExample } from "../excuse-tests.ts";
 import type { ExcuseName } from "./excuses.ts";
-import type { Action, Deploy, Round, ShopShape, Step } from "./rounds.ts";
-
-interface Example {
-  readonly seed: number;
-  readonly shape: ShopShape;
-  readonly round: Round;
-}
+import type { Action, Deploy, ShopShape, Step } from "./rounds.ts";
+import { runDeploymentSeed } from "./run-deployment-seed.ts";
 
 const THREE = { replicas: 3, order: "start-first", entry: "port", statesRollback: false } as const;
 const ONE = { ...THREE, replicas: 1, order: "stop-first" } as const;
@@ -26,11 +22,11 @@ const onTrial = (afterMs: number, action: Action): Step => ({ action, from: "tri
 const atRest = (action: Action): Step => ({ action, from: "rest", afterMs: 0 });
 const rebootAll = (): Step[] => [0, 1, 2].map((worker) => after(0, { kind: "reboot", worker }));
 
-function play(shape: ShopShape, first: Action, ...steps: Step[]): Example {
-  return { seed: 1, shape, round: [after(0, first), ...steps] };
+function play(shape: ShopShape, first: Action, ...steps: Step[]): ExcuseExample {
+  return () => runDeploymentSeed({ seed: 1, shape, rounds: [[after(0, first), ...steps]] }).excuses;
 }
 
-export const EXCUSE_EXAMPLES: Readonly<Record<ExcuseName, Example>> = {
+export const EXCUSE_EXAMPLES: Readonly<Record<ExcuseName, ExcuseExample>> = {
   "rolled back to a fault": play(THREE, ERRORS, atRest(ROLL_BACK)),
   "scaled to 0 on trial": play(THREE, CRASHES, onTrial(100, TO_ZERO)),
   "old version scaled to 0": play(THREE, TO_ZERO, atRest(CRASHES)),

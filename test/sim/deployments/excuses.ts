@@ -1,12 +1,7 @@
-/**
- * Every exception to the simulator's checks. A check that fails describes its breach, and the run
- * goes on only if a row of this table excuses it. An excuse needs a row in the manual, because
- * users meet the same exception. The report counts how often each one is used.
- */
-import { assert } from "@skein/common/assert";
+/** Every exception to the deployment simulator's checks. ../excuses.ts has the rules. */
 import type { Service } from "@skein/common/model/service";
 import type { StackRevision, UndoRow } from "@skein/common/model/stack";
-import type { Counts } from "../report.ts";
+import { type BreachOf, type Excuse, ExcuseLedger, type Quote } from "../excuses.ts";
 import {
   hasAction,
   isAbout,
@@ -46,7 +41,7 @@ interface Breaches {
   readonly "a good version fails": object;
   readonly "a service lacks the version": { readonly service: Service; readonly attempt: Attempt };
 }
-export type Breach = { [Kind in keyof Breaches]: { kind: Kind } & Breaches[Kind] }[keyof Breaches];
+export type Breach = BreachOf<Breaches>;
 
 /** What the simulator has seen. The attempts and the migrations are those of the current round. */
 export interface RoundFacts {
@@ -63,57 +58,63 @@ export interface RoundFacts {
   countStarts(role: Role, version: number): number;
 }
 
-export interface Excuse {
-  readonly name: string;
-  /** The first cell of a row of a table in docs/reference/deployments.md. */
-  readonly row: string;
-  applies(breach: Breach, facts: RoundFacts): boolean;
+/** Quotes the first cell of a row of a table. */
+function quoteRow(cell: string): Quote {
+  return { page: "reference/deployments.md", text: `| ${cell} |` };
 }
 
 const LEAVES_ROW = "`service rollback` to the old version, `service rm`, a scale to 0";
 
-/** The first that applies gets the count. excuse-examples.ts has a round that needs each. */
+/** excuse-examples.ts has a round that needs each. */
 export const EXCUSES = [
   {
     name: "rolled back to a fault",
-    row: "You roll back to a faulty version",
+    reason: "The user chose that version, and a rollback has no trial.",
+    manual: quoteRow("You roll back to a faulty version"),
     applies: (breach, { attempts }) =>
       breach.kind === "a faulty version stays" && attempts.some((row) => rollsBackTo(row, breach)),
   },
   {
     name: "scaled to 0 on trial",
-    row: LEAVES_ROW,
+    reason: "A service without tasks cannot show its fault.",
+    manual: quoteRow(LEAVES_ROW),
     applies: (breach, facts) =>
       breach.kind === "a faulty version stays" &&
       listVersionsScaledToZero(breach, facts).includes(breach.version),
   },
   {
     name: "old version scaled to 0",
-    row: "`scaled-up-failing`",
+    reason: "A rollback would scale the service to 0 again.",
+    manual: quoteRow("`scaled-up-failing`"),
     applies: (breach, facts) =>
       breach.kind === "a faulty version stays" &&
       listVersionsScaledToZero(breach, facts).some((version) => version < breach.version),
   },
   {
     name: "paused with a fault that no visitor meets",
-    row: "`risky-needs-failed`",
+    reason: "A rollback is a risk, and the old tasks get all requests.",
+    manual: quoteRow("`risky-needs-failed`"),
     applies: (breach, facts) => breach.kind === "a faulty version stays" && isIdle(breach, facts),
   },
   {
     name: "paused with two versions",
-    row: "`risky-needs-failed`",
+    reason: "A rollback is a risk, and the update needs a service that has failed.",
+    manual: quoteRow("`risky-needs-failed`"),
     applies: (breach, facts) => breach.kind === "other versions run" && isServed(breach, facts),
   },
   {
     name: "new service crashes",
-    row: "The service is new or renamed",
+    reason: "A new service has no trial, so only a crash loop fails it.",
+    manual: quoteRow("The service is new or renamed"),
     applies: (breach, facts) => isFaulty(breach) && crashesWithoutTrial(breach, facts),
   },
   {
     name: "site was down",
-    row:
+    reason: "Nothing shows that the errors began with the new version.",
+    manual: quoteRow(
       "The site is down when the deployment starts, as during a stop-first restart, " +
-      "and no old task serves",
+        "and no old task serves",
+    ),
     applies: (breach, facts) =>
       isFaulty(breach) &&
       failsAlone(breach, facts) &&
@@ -121,13 +122,17 @@ export const EXCUSES = [
   },
   {
     name: "node went down",
-    row: "A node or an unchanged service goes down during the deployment, and no old task serves",
+    reason: "The lost node may be the cause of the errors.",
+    manual: quoteRow(
+      "A node or an unchanged service goes down during the deployment, and no old task serves",
+    ),
     applies: (breach, facts) =>
       isFaulty(breach) && failsAlone(breach, facts) && hasAction(facts.attempts, "reboot"),
   },
   {
     name: "trial restarted by hand",
-    row: "`scale`, `restart`, `service update`, `secret update`",
+    reason: "The new tasks need a trial of their own.",
+    manual: quoteRow("`scale`, `restart`, `service update`, `secret update`"),
     applies: (breach, { attempts, now }) =>
       breach.kind === "a verdict is late" &&
       attempts.some(
@@ -136,7 +141,8 @@ export const EXCUSES = [
   },
   {
     name: "trial restarted by a fault",
-    row: "The leader changes, or the node of the task on trial goes down",
+    reason: "Nobody has watched the whole trial.",
+    manual: quoteRow("The leader changes, or the node of the task on trial goes down"),
     applies: (breach, { attempts }) =>
       breach.kind === "a verdict is late" &&
       hasAction(attempts, "reboot", "election") &&
@@ -144,38 +150,44 @@ export const EXCUSES = [
   },
   {
     name: "migration lost its node",
-    row: "A node goes down while it runs a migration",
+    reason: "Half a migration may have run, and its policy forbids another run.",
+    manual: quoteRow("A node goes down while it runs a migration"),
     applies: (breach, facts) => breach.kind === "a good version fails" && facts.hasLostMigration,
   },
   {
     name: "migration forced",
-    row: "`service update --force` of the migration",
+    reason: "The user asked to stop it.",
+    manual: quoteRow("`service update --force` of the migration"),
     applies: (breach, { attempts }) =>
       breach.kind === "a migration is stopped" && attempts.some((row) => isAbout(row, "migrate")),
   },
   {
     name: "service left",
-    row: LEAVES_ROW,
+    reason: "The user took a service out, so the deployment cannot be completed.",
+    manual: quoteRow(LEAVES_ROW),
     applies: (breach, { attempts }) =>
       breach.kind === "a good version fails" &&
       attempts.slice(attempts.findLastIndex(writesStack)).some(isLeaving),
   },
   {
     name: "service removed by hand",
-    row: LEAVES_ROW,
+    reason: "The user removed it.",
+    manual: quoteRow(LEAVES_ROW),
     applies: (breach, { attempts }) =>
       breach.kind === "a service is missing" &&
       attempts.some((row) => row.action.kind === "remove" && isAbout(row, breach.role)),
   },
   {
     name: "held change replaces an update",
-    row: "The same, while the service's change waits for a migration",
+    reason: "The update changed the old version, which the held one replaces.",
+    manual: quoteRow("The same, while the service's change waits for a migration"),
     applies: (breach) =>
       breach.kind === "a change by hand is lost" && breach.attempt.service?.held !== undefined,
   },
   {
     name: "rollback stays on trial",
-    row: "`service rollback` after a restart or a scale",
+    reason: "The version that it returns to is the one on trial.",
+    manual: quoteRow("`service rollback` after a restart or a scale"),
     applies: (breach) =>
       breach.kind === "a change by hand is lost" &&
       breach.attempt.action.kind === "service rollback" &&
@@ -183,20 +195,22 @@ export const EXCUSES = [
   },
   {
     name: "new service removed with its update",
-    row: "`any-other`",
+    reason: "The rollback removes a service that the deployment added.",
+    manual: quoteRow("`any-other`"),
     applies: (breach, { revisions }) =>
       breach.kind === "a change by hand is lost" &&
       findResult(breach.attempt.service, revisions)?.action === "removed",
   },
   {
     name: "rollback does not go back twice",
-    row: "`stack rollback` after an automatic rollback",
+    reason: "The automatic rollback has already dealt with the service.",
+    manual: quoteRow("`stack rollback` after an automatic rollback"),
     applies: (breach, { revisions }) =>
       breach.kind === "a service lacks the version" &&
       breach.attempt.action.kind === "stack rollback" &&
       isLeftByRollback(breach.service, revisions),
   },
-] as const satisfies readonly Excuse[];
+] as const satisfies readonly Excuse<Breach, RoundFacts>[];
 
 export type ExcuseName = (typeof EXCUSES)[number]["name"];
 
@@ -278,47 +292,18 @@ function isServed(
   return isKeptPaused(service, facts) && areGood && running.length >= countReplicas(service.spec);
 }
 
-/** Applies the table to the checks of one run. */
-export class ExcuseLedger {
-  readonly #readFacts: () => RoundFacts;
-  readonly #note: (line: string) => void;
-  readonly #counts: Record<string, number> = Object.fromEntries(
-    EXCUSES.map(({ name }) => [name, 0]),
-  );
+export class DeploymentExcuses extends ExcuseLedger<Breach, RoundFacts> {
   /** The faulty versions that have succeeded. They stay excused, since no later trial sees them. */
   readonly #versions = new Set<number>();
-  /** A check that repeats counts once in a round. */
-  #counted = new Set<string>();
 
   constructor(readFacts: () => RoundFacts, note: (line: string) => void) {
-    this.#readFacts = readFacts;
-    this.#note = note;
+    super(EXCUSES, readFacts, note);
   }
 
-  get counts(): Counts {
-    return this.#counts;
-  }
-
-  beginRound(): void {
-    this.#counted = new Set();
-  }
-
-  /** Fails with `message` unless the table excuses the breach. */
-  require(breach: Breach, message: string): void {
-    assert(this.maybeExcuse(breach, message), () => message);
-  }
-
-  maybeExcuse(breach: Breach, message: string): boolean {
+  override maybeExcuse(breach: Breach, message: string): boolean {
     if (isFaulty(breach) && this.#versions.has(breach.version)) return true;
-    const facts = this.#readFacts();
-    const { name } = EXCUSES.find((excuse) => excuse.applies(breach, facts)) ?? {};
-    if (name === undefined) return false;
-
+    if (!super.maybeExcuse(breach, message)) return false;
     if (breach.kind === "a faulty version succeeds") this.#versions.add(breach.version);
-    if (this.#counted.has(name)) return true;
-    this.#counted.add(name);
-    this.#counts[name] = (this.#counts[name] ?? 0) + 1;
-    this.#note(`excused by "${name}": ${message}`);
     return true;
   }
 }

@@ -10,7 +10,7 @@ import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-stat
 import { isDeepEqual } from "@skein/manager/store/compare";
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
-import type { ExcuseLedger } from "./excuses.ts";
+import type { DeploymentExcuses } from "./excuses.ts";
 import { isDuringTrial, isLeaving, writesStack } from "./round-facts.ts";
 import type { ServerRole } from "./rounds.ts";
 import type { Attempt } from "./shop-operator.ts";
@@ -62,7 +62,7 @@ export interface RestState {
   readonly versions: ShopVersions;
   readonly processes: readonly RunSpec[];
   readonly startTimes: ReadonlyMap<TaskId, number>;
-  readonly excuses: ExcuseLedger;
+  readonly excuses: DeploymentExcuses;
 }
 
 export function checkRest(state: RestState): void {

@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
+import { itNeedsEachExcuse, itQuotesTheManual } from "../excuse-tests.ts";
 import { describeCounts, type SeedReport, sumCounts, sumExcuses, zeros } from "../report.ts";
 import { listSeeds } from "../seeds.ts";
 import { EXCUSE_EXAMPLES } from "./excuse-examples.ts";
@@ -33,15 +33,6 @@ describe("commands and faults during a deployment, simulated", () => {
 });
 
 describe("the excuses of the deployment simulator", () => {
-  it("each have a row in the manual", () => {
-    const manual = new URL("../../../docs/reference/deployments.md", import.meta.url);
-    const rows = [...readFileSync(manual, "utf8").matchAll(/^\| (.+?) \|/gm)].map(([, it]) => it);
-    expect(EXCUSES.filter(({ row }) => !rows.includes(row))).to.deep.equal([]);
-  });
-
-  for (const [name, { round, ...run }] of IS_LONG ? Object.entries(EXCUSE_EXAMPLES) : []) {
-    it(`are all needed: ${name}`, () => {
-      expect(runDeploymentSeed({ ...run, rounds: [round] }).excuses?.[name]).to.be.above(0);
-    });
-  }
+  itQuotesTheManual(EXCUSES);
+  if (IS_LONG) itNeedsEachExcuse(EXCUSE_EXAMPLES);
 });

@@ -15,7 +15,7 @@ import { SimRandom } from "../sim-random.ts";
 import { SafetyChecks as ClusterChecks } from "../world/checks.ts";
 import { nodesReady } from "../world/run-seed.ts";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
-import type { ExcuseLedger } from "./excuses.ts";
+import type { DeploymentExcuses } from "./excuses.ts";
 import { checkRepeatedRollback, checkRest } from "./outcome-checks.ts";
 import { isDuringTrial, isLeaving } from "./round-facts.ts";
 import { drawRound, drawShape, type Round, type ShopShape, type Step } from "./rounds.ts";
@@ -76,13 +76,13 @@ export function runDeploymentSeed(options: DeploymentSeedOptions): SeedReport {
   const operations = rounds.flat().length;
   const { counts, excuses } = run;
   const size = { events: clock.ran(), virtualMs: clock.now(), operations };
-  return { seed, trace, ...size, counts, excuses: excuses.counts };
+  return { seed, trace, ...size, counts, excuses: excuses.report };
 }
 
 class DeploymentRun {
   readonly shop: SimShop;
   readonly counts = Object.fromEntries(SITUATIONS.map((name) => [name, 0]));
-  readonly excuses: ExcuseLedger;
+  readonly excuses: DeploymentExcuses;
   readonly #versions: ShopVersions;
   readonly #operator: ShopOperator;
   readonly #safety: SafetyChecks | undefined;

@@ -15,7 +15,7 @@ import { listActiveServices } from "@skein/manager/leader/orchestrator/slot-stat
 import type { ClusterView } from "@skein/manager/store/view";
 import type { RunSpec } from "@skein/worker/engine/engine";
 import type { SimTaskProcess } from "../world/sim-engine.ts";
-import { ExcuseLedger, type FaultyVersion, type RoundFacts } from "./excuses.ts";
+import { DeploymentExcuses, type FaultyVersion, type RoundFacts } from "./excuses.ts";
 import { repeat } from "./ingress.ts";
 import { TRIAL_MS } from "./rounds.ts";
 import { type ShopOperator, VERSION_BY_HAND } from "./shop-operator.ts";
@@ -29,7 +29,7 @@ const STOP_MS_MAX = 400;
 export class SafetyChecks {
   /** When each task's process began. */
   readonly startTimes = new Map<TaskId, number>();
-  readonly excuses: ExcuseLedger;
+  readonly excuses: DeploymentExcuses;
   readonly #shop: SimShop;
   readonly #operator: ShopOperator;
   readonly #versions: ShopVersions;
@@ -53,7 +53,7 @@ export class SafetyChecks {
     this.#shop = shop;
     this.#operator = operator;
     this.#versions = versions;
-    this.excuses = new ExcuseLedger(
+    this.excuses = new DeploymentExcuses(
       () => this.#readFacts(),
       (line) => shop.world.note(line),
     );

@@ -86,18 +86,28 @@ export class BackupChecks {
   }
 
   #checkSaved({ name, takenAt }: Item): void {
-    const { sets, destination, ledger } = this.#sim;
+    const { sets, destination, ledger, excuses } = this.#sim;
     const set = sets.find((one) => one.volumes.includes(name) && one.offsite?.takenAt === takenAt);
-    const sent = set?.offsite ? this.#findUploads(set.offsite) : [];
-    const files = sent.findLast(
-      (one) =>
-        one.files.has(name) && (destination.isRestorable(one) || one.damage?.counts === false),
-    )?.files;
-    assert(set !== undefined && files !== undefined, `${name} is "ok", but cannot be restored`);
-    if (set.directories.some((one) => ledger.isReplaced(one))) return;
+    const all = set?.offsite ? this.#findUploads(set.offsite) : [];
+    const sent = all.filter(({ files }) => files.has(name));
+    const message = `${name} is "ok", but cannot be restored`;
+    const upload =
+      sent.findLast((one) => destination.isRestorable(one)) ??
+      sent.findLast(({ damage }) =>
+        excuses.maybeExcuse({ kind: "a saved snapshot cannot be restored", damage }, message),
+      );
+    assert(set !== undefined && upload !== undefined, message);
+
+    // A machine that joins again may bring a replaced directory, whose writes are its own.
     const machine = set.owner?.nodeName ?? "";
+    const replaced = set.directories.find((one) => one.name === name && ledger.isReplaced(one));
     const owed = this.#owed.get(getLineage(name, machine)) ?? 0;
-    const lost = ledger.findMissing({ name, machine }, files, owed);
+    const lost = replaced
+      ? this.#sim.disks
+          .flatMap(({ directories }) => directories)
+          .find(({ identity }) => identity === replaced.identity)
+          ?.writes.find((write) => write <= owed && !upload.files.get(name)?.includes(write))
+      : ledger.findMissing({ name, machine }, upload.files, owed);
     assert(lost === undefined, `${name} is "ok", but lacks write ${lost} from before the request`);
   }
 }

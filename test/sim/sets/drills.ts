@@ -2,7 +2,6 @@
 import { assert, must } from "@skein/common/assert";
 import { stackId } from "@skein/common/ids";
 import type { RetiredCopy, VolumeSet } from "@skein/common/model/volume-set";
-import { isAhead } from "@skein/common/time";
 import { findSetProblems } from "@skein/manager/api/volumes/set-status/problems";
 import { isSetLabeled } from "@skein/manager/leader/volumes/sets/coverage";
 import { planPromote } from "@skein/manager/leader/volumes/sets/requests";
@@ -154,7 +153,7 @@ function putDiskBack(sim: SetWorld): void {
 }
 
 /** Every copy must be on its disk, and be accepted. One of them is promoted. */
-function bringBack(sim: SetWorld): void {
+export function bringBack(sim: SetWorld): void {
   const { world, ledger, random } = sim;
   const copies = sim.sets
     .filter(({ directories }) => !directories.some((one) => ledger.isReplaced(one)))
@@ -181,33 +180,33 @@ function bringBack(sim: SetWorld): void {
   });
   for (const [name, writes] of content) {
     const found = disk.present.get(name)?.writes.slice(0, writes.length);
-    const isBack = !set.volumes.includes(name) || String(found) === String(writes);
-    assert(isBack, `${name} is not what the retired copy had`);
+    if (String(found) === String(writes)) continue;
+    const message = `${name} is not what the retired copy had`;
+    sim.excuses.require({ kind: "a retired volume does not return", set, name }, message);
   }
   sim.count(`retired ${copy.standby ? "standbys" : "directories"} brought back`);
 }
 
-/** Undefined if the user must first move or remove another volume. */
-function planReturn(sim: SetWorld, { volumes, owner }: VolumeSet, copy: RetiredCopy) {
+/** Undefined if the copy has an excuse. */
+function planReturn(sim: SetWorld, set: VolumeSet, copy: RetiredCopy) {
+  const { volumes, owner } = set;
   const subject = `the retired copy ${copy.id} of ${volumes}`;
   assert(readRetiredCopy(sim.disk(copy.nodeName), copy) !== undefined, `${subject} is gone`);
   const context = { view: sim.history.view, wall: sim.wall, newId: () => sim.random.id() };
   const names = copy.standby?.volumes ?? copy.volumes.map(({ name }) => name);
-  // Its volumes have left the set, and only an archive brings them back.
-  if (names.length > 0 && !names.some((name) => volumes.includes(name))) return undefined;
+  const [name] = names;
+  if (name !== undefined && !names.some((one) => volumes.includes(one))) {
+    const breach = { kind: "a retired volume does not return", set, name } as const;
+    sim.excuses.require(breach, `${subject} has only other volumes`);
+    return undefined;
+  }
   const selector = { name: volumes[0] ?? "", nodeId: owner?.nodeId };
   const planned = planPromote(context, selector, { copyId: copy.id });
   if (planned.ok) return planned.value;
   const { message } = planned.error;
-  assert(/has another volume|skein volume move/.test(message), `${subject} is refused: ${message}`);
+  const breach = { kind: "a retired copy is refused", message } as const;
+  sim.excuses.require(breach, `${subject} is refused: ${message}`);
   return undefined;
-}
-
-/** A backup that is dated in the future does not prove that it is newer than a retired standby. */
-function isOlderStandbyInDoubt({ offsite, updatedAt, retired, directories }: VolumeSet): boolean {
-  const held = retired.flatMap(({ standby }) => Object.keys(standby?.snapshot?.sequences ?? {}));
-  const isHeld = directories.some(({ identity }) => held.includes(identity));
-  return isHeld && isAhead(offsite?.takenAt ?? 0, updatedAt);
 }
 
 /** The last drill. All services go, and then each volume is removed, or vanishes. */
@@ -230,7 +229,7 @@ export function removeVolumes(sim: SetWorld): void {
     if (!owner || !standby?.snapshot) continue;
     const disk = sim.disk(owner.nodeName);
     const vanished = volumes.filter(() => random.once(4));
-    let isSaved = !isOlderStandbyInDoubt(reread(sim, set));
+    let isSaved = true;
     for (const name of volumes) {
       // If a container writes to the remaining volumes, they get a new snapshot in between.
       const { standby: current, offsite } = reread(sim, set);

@@ -2,7 +2,6 @@
 import { assert } from "@skein/common/assert";
 import type { ServiceSpec } from "@skein/common/model/service";
 import { getReplicas } from "@skein/common/model/service-mode";
-import type { Task } from "@skein/common/model/task";
 import type { VolumeSet } from "@skein/common/model/volume-set";
 import { describeTask, listMountedVolumes } from "../volumes/history.ts";
 import { nodesReady } from "../world/run-seed.ts";
@@ -56,15 +55,11 @@ function isProtected({ history }: SetWorld, { labels }: ServiceSpec): boolean {
   return "skein.snapshot.schedule" in labels || (coversAll && !labels["skein.backup.uncovered"]);
 }
 
-/**
- * Every written volume on a machine that is on is saved. It may be listed as uncovered, unless its
- * task is protected.
- */
+/** Every written volume is saved. A directory that a switch has replaced is no volume. */
 export function findUnsaved(sim: SetWorld): string | undefined {
   const { view } = sim.history;
   const items = sim.backups.listStatus();
   for (const { machine, present } of sim.disks) {
-    if (sim.node(machine).isSwitchedOff) continue;
     const tasks = sim
       .node(machine)
       .machine.running()
@@ -77,9 +72,14 @@ export function findUnsaved(sim: SetWorld): string | undefined {
       const { name, writes } = directory;
       if (writes.length === 0 || sim.ledger.isReplaced(directory)) continue;
       const own = items.filter((item) => item.name === name && item.node === machine);
-      const allowed = wanted.includes(name) ? ["ok"] : ["ok", "uncovered"];
-      if (own.some(({ state }) => allowed.includes(state))) continue;
-      return `${name} on ${machine} is not saved: ${JSON.stringify(own, ["state", "reason"])}`;
+      if (own.some(({ state }) => state === "ok")) continue;
+      const isListedAsUncovered = own.some(({ state }) => state === "uncovered");
+      const hasProtectedTask = wanted.includes(name);
+      const fault = sim.excuses.findFault(
+        { kind: "a volume is not saved", machine, isListedAsUncovered, hasProtectedTask },
+        `${name} on ${machine} is not saved: ${JSON.stringify(own, ["state", "reason"])}`,
+      );
+      if (fault !== undefined) return fault;
     }
   }
   return undefined;
@@ -97,8 +97,10 @@ function findTaskFault(sim: SetWorld): string | undefined {
     const count = spec.mode.kind === "global" ? sim.servers.length : getReplicas(spec.mode);
     if (tasks.length < (count ?? 0)) return `${spec.name} lacks a task`;
     for (const task of tasks) {
-      if (waitsForUser(sim, task)) continue;
-      if (!running.some((one) => one.spec.taskId === task.id)) return describeTask(task);
+      if (!running.some((one) => one.spec.taskId === task.id)) {
+        if (sim.excuses.maybeExcuse({ kind: "a task waits", task }, describeTask(task))) continue;
+        return describeTask(task);
+      }
       if (!isProtected(sim, spec)) continue;
       const bare = listMountedVolumes(task).find(
         (name) =>
@@ -110,22 +112,12 @@ function findTaskFault(sim: SetWorld): string | undefined {
   return undefined;
 }
 
-function waitsForUser(sim: SetWorld, task: Task): boolean {
-  const { error = "" } = task.status;
-  // A volume that the service had given up stayed behind when the others moved.
-  if (error.includes("must be on the same node")) return true;
-  // A node was removed before it reported a directory, so its machine cannot return that.
-  const copies = listMountedVolumes(task).flatMap((name) => sim.history.view.copiesOfVolume(name));
-  return error.includes("the node was removed") && copies.some((copy) => !copy.identity);
-}
-
 function holds(sim: SetWorld, { standby, owner }: VolumeSet, name: string): boolean {
   if (standby?.snapshot === undefined || standby.nodeId === owner?.nodeId) return false;
   const found = sim.disk(standby.nodeName).standbys.get(standby.id);
   return found !== undefined && getNewestFiles(found)?.has(name) === true;
 }
 
-/** A machine that joined again is a new node, and the cluster may have forgotten what it has. */
 function findDiskFault(sim: SetWorld): string | undefined {
   const retired = sim.sets.flatMap((set) => set.retired);
   const standbys = [...retired, ...sim.sets.flatMap((set) => set.standby ?? [])];
@@ -133,14 +125,16 @@ function findDiskFault(sim: SetWorld): string | undefined {
   for (const disk of sim.disks) {
     const { machine } = disk;
     if (disk.locks.length > 0) return `${machine} has a lock`;
-    if (sim.removedMachines.has(machine)) continue;
     const orphan = [...disk.standbys.keys()].find((id) => !standbys.some((one) => one.id === id));
-    if (orphan !== undefined) return `${machine} has the unlisted standby ${orphan}`;
     // Invariant 6: the user must be able to find what a promotion left out.
     const hidden = disk.directories
       .filter((one) => one.isWritten && (sim.ledger.isReplaced(one) || disk.retired.has(one)))
       .find(({ identity }) => !listed.includes(identity));
-    if (hidden !== undefined) return `${machine} has the unlisted copy ${hidden.identity}`;
+    if (orphan === undefined && hidden === undefined) continue;
+    const what = hidden ? `copy ${hidden.identity}` : `standby ${orphan}`;
+    const message = `${machine} has the unlisted ${what}`;
+    if (!sim.excuses.maybeExcuse({ kind: "a copy is not listed", machine }, message))
+      return message;
   }
   if (listed.length > 0) sim.count("retired copies at the end");
   return undefined;

@@ -64,8 +64,10 @@ export class Ledger {
         wanted.push(this.latest);
         this.#wanted.set(lineage, wanted);
       } else {
-        const isAllowed = this.consents.get(operation.id)?.mayBeSplit === true;
-        assert(isAllowed, `a task writes to ${subject} after the switch of a ${operation.kind}`);
+        this.#sim.excuses.require(
+          { kind: "a task writes to a replaced directory", operation },
+          `a task writes to ${subject} after the switch of a ${operation.kind}`,
+        );
         this.#sim.count("writes of an owner that was not off");
       }
       writes.push(this.latest);
@@ -172,6 +174,10 @@ export class Ledger {
     }
     for (const { name, identity } of listNew(after, before)) {
       const kept = wanted.get(name)?.filter((write) => consent?.keeps(name, write) ?? true);
+      if (kept?.length !== wanted.get(name)?.length) {
+        const message = `a ${operation.kind} loses writes to ${name}`;
+        this.#sim.excuses.require({ kind: "a switch loses writes", operation }, message);
+      }
       this.#wanted.set(getLineage(name, after.owner?.nodeName), kept ?? []);
       this.#replaced.delete(identity);
       this.#restored.set(identity, consent?.content?.get(name));

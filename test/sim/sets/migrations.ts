@@ -41,9 +41,8 @@ function migrate(operator: Operator, done: Done): void {
   if (database === undefined || listRunningMigrations(sim).length > 0) return done(false);
 
   const env = [`V=${random.below(1000)}`, `EXIT=${random.once(4) ? 1 : 0}`];
-  const mode = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
   const run = (needed: string): void =>
-    put(operator, { ...buildSpec(JOB, needed, env), mode }, (isAccepted) => {
+    put(operator, buildMigration(needed, env), (isAccepted) => {
       if (random.once(2)) done(isAccepted);
       else sim.world.clock.after(300, () => disturb(operator, database, () => done(isAccepted)));
     });
@@ -68,6 +67,11 @@ function disturb(operator: Operator, database: string, done: Done): void {
   operator.send({ kind: "update-node", nodeId: node.id, version: node.version, spec }, done);
 }
 
+export function buildMigration(needed: string, env: readonly string[]): ServiceSpec {
+  const mode = { kind: "replicated-job", completions: 1, concurrent: 1 } as const;
+  return { ...buildSpec(JOB, needed, env), mode };
+}
+
 function buildSpec(name: string, needed: string, env: readonly string[]): ServiceSpec {
   const spec = serviceSpec(name, 1, 0);
   const process = { ...spec.task.process, env: [...env, "STOP_MS=0"] };
@@ -88,7 +92,7 @@ function put(operator: Operator, spec: ServiceSpec, done: Done): void {
 }
 
 /** The command that a waiting move names. */
-function force(operator: Operator, done: Done): void {
+export function force(operator: Operator, done: Done): void {
   const spec = operator.sim.history.view.serviceByName(JOB)?.spec;
   if (spec === undefined || listRunningMigrations(operator.sim).length === 0) return done(false);
   put(operator, { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }, done);
@@ -102,14 +106,12 @@ export function scheduleMigrationExit(sim: SetWorld, machine: SimMachine, id: Ta
   sim.world.clock.after(delayMs, () => machine.end(id, Number(code)));
 }
 
-/** The tasks whose process runs, unless they were forced to end or their node is not ready. */
-function listRunningMigrations({ world, history: { view } }: SetWorld): readonly Task[] {
-  const forceUpdate = view.serviceByName(JOB)?.spec.task.forceUpdate;
+/** The job's tasks whose process runs. */
+export function listRunningMigrations({ world, history: { view } }: SetWorld): readonly Task[] {
   return world.workers
     .flatMap(({ machine }) => machine.running())
     .flatMap(({ spec }) => view.tasks.get(spec.taskId) ?? [])
-    .filter((task) => task.serviceName === JOB && task.spec.forceUpdate === forceUpdate)
-    .filter(({ nodeId }) => nodeId && view.nodes.get(nodeId)?.status.state === "ready");
+    .filter((task) => task.serviceName === JOB);
 }
 
 /** No move or drain stops a running migration, or a running task that it needs. */
@@ -117,7 +119,6 @@ export function checkTaskStop(sim: SetWorld, before: Task | undefined, task: Tas
   const { view } = sim.history;
   const isStopped = before?.desired === "running" && task.desired === "shutdown";
   if (!isStopped || task.status.state !== "running") return;
-  if (task.nodeId && view.nodes.get(task.nodeId)?.status.state === "down") return;
 
   const reason = view.slots.get(slotKey(task.serviceId, task.slot))?.reason ?? "";
   if (!/is being moved|is drained/.test(reason)) return;
@@ -126,10 +127,14 @@ export function checkTaskStop(sim: SetWorld, before: Task | undefined, task: Tas
     view.serviceByName(name)?.spec.labels[DEPENDS_ON]?.split("=")[0];
   if (![JOB, findNeeded(JOB), findNeeded(findNeeded(JOB))].includes(task.serviceName)) return;
 
-  const [migration] = listRunningMigrations(sim).filter(
-    ({ id, desired }) => desired === "running" || id === task.id,
-  );
-  assert(migration === undefined, `${labelTask(task)} is stopped under a migration: ${reason}`);
+  for (const migration of listRunningMigrations(sim)) {
+    // Its own shutdown has passed this check.
+    if (migration.desired === "shutdown" && migration.id !== task.id) continue;
+    sim.excuses.require(
+      { kind: "a task is stopped under a migration", migration },
+      `${labelTask(task)} is stopped under a migration: ${reason}`,
+    );
+  }
 }
 
 export function countMigrationWait(sim: SetWorld, { operation }: VolumeSet): void {
@@ -170,10 +175,12 @@ function findUnfinished(sim: SetWorld): string | undefined {
   if (outcome === "draining") return `a drain does not end: ${items.map(({ text }) => text)}`;
   if (node.status.state !== "ready") return `the drained node ${node.id} is not ready`;
 
-  const [left] = sim.node(node.description.hostname).machine.running();
-  // The leader may take a task for ended that its node has restarted. The node then stops it.
-  if (left?.stopped && sim.starts.isRestarted(left.spec.taskId)) return `${left.spec.name} stops`;
-  assert(left === undefined, `${left?.spec.name} runs on a node whose drain has ended`);
+  const [process] = sim.node(node.description.hostname).machine.running();
+  if (process !== undefined) {
+    const message = `${process.spec.name} runs on a node whose drain has ended`;
+    sim.excuses.require({ kind: "a process outlasts its drain", process }, message);
+    return message;
+  }
   sim.count("drains that end");
   return undefined;
 }

@@ -13,13 +13,23 @@ interface Image {
   readonly indexes: SetDisk["indexes"];
 }
 
+/** Writes that an older disk has lost, and that its standby may have. */
+interface Loss {
+  readonly standbyId: string;
+  readonly name: string;
+  readonly writes: readonly number[];
+  /** The last write in the snapshot that the leader had stored. */
+  readonly recorded: number;
+  /** A promotion or a restore has replaced the disk's files since. */
+  isOverruled: boolean;
+}
+
 export class OldDisks {
   /** The IDs of standbys, and the identities of directories, that went back in time. */
   readonly reverted = new Set<string>();
   readonly #sim: SetWorld;
   readonly #images = new Map<SetDisk, readonly Image[]>();
-  /** By standby: the writes that its owner has lost, and that the leader knows it to have. */
-  readonly #newer = new Map<string, Content>();
+  readonly #losses: Loss[] = [];
 
   constructor(sim: SetWorld) {
     this.#sim = sim;
@@ -34,7 +44,7 @@ export class OldDisks {
 
   /** The machine must be off. What was made or removed since the image stays as it is. */
   putBack(disk: SetDisk): void {
-    const { random, sets, ledger } = this.#sim;
+    const { random, sets, ledger, excuses } = this.#sim;
     const image = random.pick(this.#images.get(disk) ?? []);
     const targets = sets.map(({ operation }) => operation?.target?.id);
     for (const [id, standby] of disk.standbys) {
@@ -53,16 +63,17 @@ export class OldDisks {
       ledger.lose(directory, lost);
       directory.writes.splice(0, Infinity, ...old.writes);
       directory.sequence = old.sequence;
-      this.reverted.add(directory.identity);
+      const { name, identity: id } = directory;
+      this.reverted.add(id);
+      if (lost.length > 0) excuses.require({ kind: "a disk lacks writes", id }, `${name} is older`);
     }
   }
 
   setChanged(before: VolumeSet | undefined, after: VolumeSet): void {
     const { id = "" } = before?.standby ?? {};
     const { volumes, directories, operation, retired } = after;
-    // The user has chosen other data, and the standby follows.
     if (operation?.previous && operation.kind !== "move" && after.standby?.id === id) {
-      this.#newer.delete(id);
+      for (const loss of this.#losses) loss.isOverruled ||= loss.standbyId === id;
     }
     const copy = retired.find((one) => one.id === id);
     if (!copy?.isNewer) return;
@@ -73,21 +84,25 @@ export class OldDisks {
 
   /** The standby has been deleted or overwritten, and had these files. */
   standbyLost(id: string, files: Content): void {
-    const { ledger } = this.#sim;
+    const { ledger, excuses } = this.#sim;
     if (ledger.discarded.has(id)) return;
-    for (const [name, writes] of this.#newer.get(id) ?? []) {
+    for (const { standbyId, name, writes, recorded, isOverruled } of this.#losses) {
+      if (standbyId !== id) continue;
       const left = ledger.listSurvivors(name);
       const lost = writes.find((write) => files.get(name)?.includes(write) && !left.has(write));
-      assert(lost === undefined, `the newer standby of ${name} lost write ${lost} unasked`);
+      if (lost === undefined) continue;
+      excuses.require(
+        { kind: "a newer standby is lost", isRecorded: lost <= recorded, isOverruled },
+        `the newer standby of ${name} lost write ${lost} unasked`,
+      );
     }
   }
 
-  #guard({ name, identity }: Directory, lost: readonly number[]): void {
+  #guard({ name, identity }: Directory, writes: readonly number[]): void {
     for (const { directories, standby } of this.#sim.sets) {
-      if (!standby?.snapshot || !directories.some((one) => one.identity === identity)) continue;
-      const { id, snapshot } = standby;
-      const held = lost.filter((write) => write <= snapshot.bytes);
-      if (held.length > 0) this.#newer.set(id, new Map(this.#newer.get(id)).set(name, held));
+      if (!standby || !directories.some((one) => one.identity === identity)) continue;
+      const recorded = standby.snapshot?.bytes ?? 0;
+      this.#losses.push({ standbyId: standby.id, name, writes, recorded, isOverruled: false });
     }
   }
 

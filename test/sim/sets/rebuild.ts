@@ -11,7 +11,6 @@ import { passTime } from "./backup-actions.ts";
 import { admitEverywhere, findExclusion } from "./constraints.ts";
 import type { Upload } from "./destination.ts";
 import { waitFor } from "./drills.ts";
-import { isPerNode } from "./set-disk.ts";
 import { describeSet, HOUR_MS, SetWorld } from "./set-world.ts";
 import { backUpShop, countRuns, findIdleTask, findOpenRun, putService } from "./shop.ts";
 
@@ -25,9 +24,10 @@ export function findNewestUpload({ destination }: SetWorld, setId: string): Uplo
 /** The new machines have empty disks. The old cluster makes no further step. */
 export function createRebuiltWorld(
   old: SetWorld,
-  { keepsNames }: { readonly keepsNames: boolean },
+  options: { readonly keepsNames: boolean; readonly workers?: number },
 ): SetWorld {
-  const [seed, workers] = [old.random.below(2 ** 32), old.random.below(3)];
+  const seed = old.random.below(2 ** 32);
+  const { keepsNames, workers = old.random.below(3) } = options;
   const configure = ({ bootstrap: _members, ...config }: NodeConfig): NodeConfig => ({
     ...config,
     clusterId: clusterId("restored"),
@@ -146,7 +146,7 @@ function removeOldNodes({ world, history, servers }: SetWorld): void {
   }
 }
 
-/** Each snapshot is on a disk. A global service gets as many as it has nodes. */
+/** Each snapshot is on a disk. */
 function findUnrestored(sim: SetWorld): string | undefined {
   const { view } = sim.history;
   for (const { id, volumes } of sim.sets) {
@@ -156,9 +156,11 @@ function findUnrestored(sim: SetWorld): string | undefined {
     const free = sim.servers
       .filter(({ config }) => !findExclusion(spec, must(view.nodes.get(config.nodeId), "a node")))
       .find((node) => !hasSnapshot(sim, name, [...sim.starts.awaited.keys()], node.name));
-    if (!isPerNode(name) || free !== undefined) {
-      return `${name} is not restored: ${describeSet(must(view.volumeSets.get(id), "the set"))}`;
-    }
+    const fault = sim.excuses.findFault(
+      { kind: "a snapshot is not restored", name, free: free?.name },
+      `${name} is not restored: ${describeSet(must(view.volumeSets.get(id), "the set"))}`,
+    );
+    if (fault !== undefined) return fault;
   }
   return undefined;
 }

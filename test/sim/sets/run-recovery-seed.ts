@@ -84,6 +84,10 @@ export function runRecoverySeed({ seed }: { readonly seed: number }): SeedReport
     virtualMs: sum(({ world }) => world.clock.now()),
     operations: sum(({ ledger }) => ledger.consents.size),
     counts: pickCounts(sumCounts(sims), RECOVERY_SITUATIONS),
+    excuses: {
+      counts: sumCounts(sims.map(({ excuses }) => excuses.report)),
+      needed: sims.flatMap(({ excuses }) => excuses.report.needed),
+    },
   };
 }
 

@@ -5,9 +5,8 @@
  * owner is off. Each seed ends with drills (drills.ts).
  *
  * What must hold:
- * - A task's directory has every acknowledged write, except those that a restore replaced or that
- *   came after the snapshot shown for a promotion.
- * - No task writes to a directory that a switch has replaced, unless the operator was wrong.
+ * - A task's directory has every acknowledged write.
+ * - No task writes to a directory that a switch has replaced.
  * - Only a switch or its cancellation gives a set another machine, and raises the epoch. Only a
  *   move begins by itself.
  * - No move or drain stops a running migration, or a task that it needs. Each ends all the same,
@@ -31,18 +30,8 @@
  * - What standby-checks.ts, start-checks.ts and restore-checks.ts list.
  * - After an owner reboots alone, a task with a standby does not start.
  *
- * Exemptions:
- * - A migration is not protected while its node is not ready, or once the operator has forced it.
- *   Nor is a task that it needs, while that task's node is down.
- * - A drain may be reported as ended while its node stops a task that it had restarted itself.
- * - Damage counts from the next request or check.
- * - Writes that an older disk lost must survive only in a snapshot that the leader has recorded.
- * - A task may wait for ever if its service mounts again a volume that stayed behind, or if its
- *   node was removed before it reported a directory.
- * - A machine that joins again may have copies that no set lists.
- * - A retired copy may be gone if a cancelled install left it, or if its deletion was asked for.
- * - `promote` may refuse a copy whose volumes have left the set or must move first, or whose node
- *   has another volume of that name.
+ * excuses.ts has the exceptions. One check has a gap besides: a cancelled install lists the new
+ * copy both as a standby and as directories, and only one of them exists (`Ledger.unfinished`).
  */
 import { assert } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";
@@ -106,7 +95,8 @@ function run(seed: number, sim: SetWorld): SeedReport {
   const operations = Object.values(operator.counts).reduce((sum, count) => sum + count, 0);
   const situations = pickCounts(sim.counts, SET_SITUATIONS);
   const counts = { ...operator.counts, ...situations, ...sim.faults.counts };
-  return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
+  const size = { events: clock.ran(), virtualMs: clock.now(), operations };
+  return { seed, trace, ...size, counts, excuses: sim.excuses.report };
 }
 
 /** Gives each server random labels. */

@@ -144,7 +144,7 @@ function cancelNow(operator: Operator, set: VolumeSet, done: Done): void {
   ask(operator, { what: "cancel", set, plan: planCancel }, done);
 }
 
-function promote(
+export function promote(
   operator: Operator,
   set: VolumeSet,
   { isOwnerOff, mayBeSplit }: { readonly isOwnerOff: boolean; readonly mayBeSplit: boolean },
@@ -172,6 +172,10 @@ function readShown(sim: SetWorld, set: VolumeSet, copy?: RetiredCopy): Content |
   if (copy && !copy.standby) return readRetiredCopy(disk, copy);
   const shown = sim.captured.get(`${holder.id} ${(copy ?? set).standby?.snapshot?.takenAt}`);
   if (shown && !sim.oldDisks.reverted.has(holder.id)) return shown;
+  if (shown) {
+    const message = `standby ${holder.id} may lack writes that the listing shows`;
+    sim.excuses.require({ kind: "a disk lacks writes", id: holder.id }, message);
+  }
   const standby = disk.standbys.get(holder.id);
   return standby && getNewestFiles(standby);
 }

@@ -8,6 +8,7 @@ import { fail, ok } from "@skein/common/result";
 import type { Manager } from "@skein/manager/manager";
 import type { AccessResolver } from "@skein/manager/replication/dependencies";
 import type { RunSpec } from "@skein/worker/engine/engine";
+import { ExcuseLedger } from "../excuses.ts";
 import type { SimProcessClock } from "../sim-clock.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { History } from "../volumes/history.ts";
@@ -15,6 +16,7 @@ import type { SimNode } from "../world/sim-node.ts";
 import { World, type WorldOptions } from "../world/world.ts";
 import { BackupChecks } from "./backup-checks.ts";
 import { Destination } from "./destination.ts";
+import { type Breach, EXCUSES } from "./excuses.ts";
 import { Ledger } from "./ledger.ts";
 import { checkTaskStop, countMigrationWait, scheduleMigrationExit } from "./migrations.ts";
 import { ModelHost } from "./model-host.ts";
@@ -42,6 +44,11 @@ export class SetWorld {
   readonly history: History;
   readonly random: SimRandom;
   readonly ledger = new Ledger(this);
+  readonly excuses: ExcuseLedger<Breach, SetWorld> = new ExcuseLedger<Breach, SetWorld>(
+    EXCUSES,
+    () => this,
+    (line) => this.world.note(line),
+  );
   readonly faults: PhaseFaults;
   /** The nodes that run tasks and volume jobs. */
   readonly servers: readonly SimNode[];

@@ -1,7 +1,10 @@
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
-import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";
+import { itNeedsEachExcuse, itQuotesTheManual } from "../excuse-tests.ts";
+import { describeCounts, type SeedReport, sumCounts, sumExcuses, zeros } from "../report.ts";
 import { listSeeds } from "../seeds.ts";
+import { EXCUSE_EXAMPLES } from "./excuse-examples.ts";
+import { EXCUSES } from "./excuses.ts";
 import { runRecoverySeed } from "./run-recovery-seed.ts";
 import { runSetSeed } from "./run-set-seed.ts";
 
@@ -31,6 +34,7 @@ describe("backups, moves, promotions and restores under faults, simulated", () =
         reports.push(runSetSeed({ seed }));
       }
       console.log(`      ${describeCounts(sumCounts(reports))}`);
+      console.log(`      excuses: ${describeCounts(sumExcuses(reports))}`);
       expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
     });
 
@@ -58,6 +62,7 @@ describe("constraints, returning owners and restored clusters, simulated", () =>
       reports.push(runRecoverySeed({ seed }));
     }
     console.log(`      ${describeCounts(sumCounts(reports))}`);
+    console.log(`      excuses: ${describeCounts(sumExcuses(reports))}`);
     expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
   });
 
@@ -67,4 +72,9 @@ describe("constraints, returning owners and restored clusters, simulated", () =>
       expect(runRecoverySeed(first).trace).to.deep.equal(first.trace);
     });
   }
+});
+
+describe("the excuses of the set and recovery simulators", () => {
+  itQuotesTheManual(EXCUSES);
+  itNeedsEachExcuse(EXCUSE_EXAMPLES);
 });

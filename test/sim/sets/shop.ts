@@ -87,7 +87,7 @@ function listServers({ servers, history }: SetWorld): readonly Node[] {
   return servers.flatMap(({ config }) => history.view.nodes.get(config.nodeId) ?? []);
 }
 
-/** Where constraints allow it, a replica runs on its data, and a global task on each. */
+/** A service runs on its data, and a global one also on each other node that it may use. */
 export function findIdleTask(sim: SetWorld): string | undefined {
   for (const { spec } of sim.history.services) {
     const [name] = listSources(spec.task);
@@ -104,41 +104,45 @@ export function findIdleTask(sim: SetWorld): string | undefined {
     const allowed = listServers(sim).filter((node) => findExclusion(spec, node) === undefined);
     const isNew = !listServers(sim).some(hasData);
     if (isNew && allowed.length > 0) return `${spec.name} does not start`;
-    const idle = allowed
-      .filter((node) => isPerNode(name) || hasData(node))
-      .find((one) => !runs(one));
-    if (idle !== undefined) return `${spec.name} does not run on ${idle.id}`;
+    for (const node of listServers(sim)) {
+      const isWanted = hasData(node) || (isPerNode(name) && allowed.includes(node));
+      if (!isWanted || runs(node)) continue;
+      const breach = { kind: "a service does not run on its data", spec, node } as const;
+      const fault = sim.excuses.findFault(breach, `${spec.name} does not run on ${node.id}`);
+      if (fault !== undefined) return fault;
+    }
   }
   return undefined;
 }
 
-/**
- * A standby is on another node that its service may use. Without one, a labeled standby is on any
- * other node. An automatic one is beside its volume, or has stayed where it was and is reported.
- */
+/** A standby is on another node that its service may use. If there is none, it is reported. */
 function findStandbyFault(sim: SetWorld, set: VolumeSet): string | undefined {
+  const { standbys, excuses } = sim;
   const { standby, nextStandby, owner, operation, volumes } = set;
-  // Its restore was cancelled, and its server is gone.
+  // Its restore was cancelled, and its server is gone. So there is no volume to protect.
   if (!listServers(sim).some(({ id }) => id === owner?.nodeId)) return undefined;
   if (operation || nextStandby || !standby?.snapshot) return `not at rest: ${describeSet(set)}`;
   const subject = `the standby of ${volumes} on ${standby.nodeName}`;
-  const isBeside = standby.nodeId === owner?.nodeId;
-  const isExcluded = !isBeside && sim.standbys.findExclusion(set, standby) !== undefined;
-  if (!isBeside && !isExcluded) return undefined;
+  const isLabeled = standbys.isLabeled(set);
 
-  const others = listServers(sim).filter(({ id }) => id !== owner?.nodeId);
-  const allowed = others.find(({ id }) => !sim.standbys.findExclusion(set, { nodeId: id }));
-  const isLabeled = sim.standbys.isLabeled(set);
-  const better = isBeside && isLabeled ? others[0] : undefined;
-  if (better !== undefined) return `${subject} could be on ${better.id}`;
-  // A global service has its own volume on an allowed node, so no node suits a promotion.
-  const mayStay = isExcluded && (!isLabeled || volumes.some(isPerNode));
-  if (allowed !== undefined && !mayStay) return `${subject} could be on ${allowed.id}`;
-  if (isBeside) return undefined;
+  if (standby.nodeId === owner?.nodeId) {
+    const [other] = standbys.listOtherNodes(set);
+    if (isLabeled && other !== undefined) return `${subject} could be on ${other.id}`;
+    const message = `${subject} is beside its volume`;
+    return excuses.findFault({ kind: "a standby is beside its volume", set }, message);
+  }
 
+  const unmet = standbys.findExclusion(set, standby);
+  if (unmet === undefined) return undefined;
+  const allowed = standbys.findAllowedNode(set);
+  if (allowed !== undefined) return `${subject} could be on ${allowed.id}`;
   const isReported = findSetProblems(sim.history.view, [], sim.wall).some(
     ({ object, problem }) =>
       object === `volume ${volumes[0]}` && problem.includes(standby.nodeName),
   );
-  return isReported ? undefined : `${subject} breaks a constraint, and is not reported`;
+  if (!isReported) return `${subject} breaks ${unmet}, and is not reported`;
+  return excuses.findFault(
+    { kind: "a standby is on an excluded node", set, standby, event: "stays", isLabeled },
+    `${subject} breaks ${unmet}`,
+  );
 }

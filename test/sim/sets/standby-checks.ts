@@ -2,13 +2,12 @@
  * Where standbys go. A standby is automatic if no service with its volumes has a schedule.
  *
  * What must hold:
- * - No automatic standby is created on a node that a constraint of its service excludes, and none
- *   gets its first files there. The owner's node has the files anyway.
+ * - No standby is created on a node that a constraint of its service excludes, and none gets its
+ *   first files there. shop.ts checks the standbys at rest.
  *
- * A standby that has files when its node becomes excluded may stay. ledger.ts checks that it is
- * given up only for another with a snapshot.
+ * ledger.ts checks that a standby is given up only for another with a snapshot.
  */
-import { assert } from "@skein/common/assert";
+import type { Node } from "@skein/common/model/node";
 import type { Service } from "@skein/common/model/service";
 import type { Standby, VolumeSet } from "@skein/common/model/volume-set";
 import { namesVolume } from "../volumes/specs.ts";
@@ -17,6 +16,7 @@ import type { State } from "./recent-states.ts";
 import type { SetWorld } from "./set-world.ts";
 
 type Place = Pick<Standby, "nodeId">;
+export type StandbyEvent = "is created" | "is used again" | "gets files" | "stays";
 
 export class StandbyChecks {
   readonly #sim: SetWorld;
@@ -28,13 +28,13 @@ export class StandbyChecks {
   }
 
   setChanged(before: VolumeSet | undefined, set: VolumeSet): void {
-    // A retired standby that is used again has had its files on that node all along.
     const kept = before?.retired.filter(({ standby }) => standby?.snapshot) ?? [];
-    const known = [before?.standby, before?.nextStandby, ...kept].map((one) => one?.id);
+    const known = [before?.standby?.id, before?.nextStandby?.id];
     for (const standby of [set.standby, set.nextStandby]) {
       if (standby === undefined || known.includes(standby.id)) continue;
-      this.#checkPlace(set, standby, "is created", before?.version);
-      this.#countPlace(set, standby);
+      const isNew = !kept.some(({ id }) => id === standby.id);
+      this.#checkPlace(set, standby, isNew ? "is created" : "is used again", before?.version);
+      if (isNew) this.#countPlace(set, standby);
     }
   }
 
@@ -42,12 +42,7 @@ export class StandbyChecks {
   firstFilesArrived(id: string): void {
     for (const set of this.#sim.sets) {
       const standby = [set.standby, set.nextStandby].find((one) => one?.id === id);
-      if (standby === undefined || standby.snapshot) continue;
-      // While the owner is down, the leader withdraws no standby (S5), so a copy may still end.
-      const isOwnerUp = this.#sim.recent.findThroughout(({ nodes }) =>
-        nodes.find(({ id, status }) => id === set.owner?.nodeId && status.state !== "down"),
-      );
-      if (isOwnerUp) this.#checkPlace(set, standby, "gets files");
+      if (standby && !standby.snapshot) this.#checkPlace(set, standby, "gets files");
     }
   }
 
@@ -71,14 +66,29 @@ export class StandbyChecks {
     return this.#sim.recent.findNow((state) => isLabeled(state, set)) === true;
   }
 
-  #checkPlace(set: VolumeSet, standby: Standby, event: string, since?: number): void {
-    if (standby.nodeId === set.owner?.nodeId) return;
-    const unmet = this.#sim.recent.findThroughout(
-      (state) => (isLabeled(state, set) ? undefined : findUnmet(state, set, standby)),
+  /** The servers besides the set's owner. */
+  listOtherNodes({ owner }: VolumeSet): readonly Node[] {
+    const { servers, history } = this.#sim;
+    const nodes = servers.flatMap(({ config }) => history.view.nodes.get(config.nodeId) ?? []);
+    return nodes.filter(({ id }) => id !== owner?.nodeId);
+  }
+
+  findAllowedNode(set: VolumeSet): Node | undefined {
+    return this.listOtherNodes(set).find(({ id }) => !this.findExclusion(set, { nodeId: id }));
+  }
+
+  #checkPlace(set: VolumeSet, standby: Standby, event: StandbyEvent, since?: number): void {
+    const { recent, excuses } = this.#sim;
+    const unmet = recent.findThroughout((state) => findUnmet(state, set, standby), since);
+    if (unmet === undefined) return;
+    const isAutomatic = recent.findThroughout(
+      (state) => !isLabeled(state, set) || undefined,
       since,
     );
-    const subject = `an automatic standby of ${set.volumes}`;
-    assert(unmet === undefined, `${subject} ${event} on ${standby.nodeName}, despite ${unmet}`);
+    excuses.require(
+      { kind: "a standby is on an excluded node", set, standby, event, isLabeled: !isAutomatic },
+      `a standby of ${set.volumes} ${event} on ${standby.nodeName}, despite ${unmet}`,
+    );
   }
 
   #countPlace(set: VolumeSet, standby: Standby): void {

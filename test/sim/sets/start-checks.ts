@@ -4,9 +4,7 @@
  * What must hold:
  * - No task starts on an empty directory while a volume of that name, which no node has, is being
  *   restored. That includes a global service's task, on any node.
- * - No scheduled run starts while a restore fetches a volume of the job's stack, unless the run had
- *   its node before. Nothing is fetched for a surplus copy: one of a global service that has no
- *   node to go to, while another copy is back.
+ * - No scheduled run starts while a restore fetches a volume of the job's stack.
  */
 import { assert } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
@@ -23,8 +21,8 @@ export class StartChecks {
   /** By the ID of its restore: the names of volumes whose only copy is off site. */
   readonly awaited = new Map<string, readonly string[]>();
   readonly #sim: SetWorld;
-  /** The scheduled runs that got their node during a fetch. */
-  readonly #early = new Set<TaskId>();
+  /** The scheduled runs that got their node during a fetch, and whether that was a surplus one. */
+  readonly #early = new Map<TaskId, { readonly isSurplus: boolean }>();
   readonly #starts = new Map<TaskId, number>();
 
   constructor(sim: SetWorld) {
@@ -33,20 +31,19 @@ export class StartChecks {
 
   taskChanged(before: Task | undefined, task: Task): void {
     if (before?.nodeId !== undefined || task.nodeId === undefined) return;
-    if (this.#sim.recent.findThroughout((state) => findFetched(state, task))) {
-      this.#early.add(task.id);
-    }
+    const { recent } = this.#sim;
+    if (!recent.findThroughout((state) => listFetched(state, task)[0])) return;
+    const needed = recent.findThroughout((state) => findNeeded(state, task));
+    this.#early.set(task.id, { isSurplus: needed === undefined });
   }
 
   taskBegan(id: TaskId, directories: readonly Directory[]): void {
-    const { history, recent } = this.#sim;
+    const { history } = this.#sim;
     this.#starts.set(id, (this.#starts.get(id) ?? 0) + 1);
     const task = history.placements.get(id)?.task;
     if (task === undefined) return;
 
-    const fetched = this.#early.has(id) && recent.findNow((state) => findFetched(state, task));
-    assert(!fetched, `the scheduled ${labelTask(task)} starts while ${fetched} is fetched`);
-
+    this.#checkRun(task);
     for (const { name, machine, writes, isWritten } of directories) {
       const subject = `${labelTask(task)} starts empty on ${machine}`;
       assert(writes.length > 0 || !this.#isAwaited(name), `${subject}, while ${name} is restored`);
@@ -60,6 +57,18 @@ export class StartChecks {
   /** Its node has started it again without a leader. */
   isRestarted(id: TaskId): boolean {
     return (this.#starts.get(id) ?? 0) > 1;
+  }
+
+  #checkRun(task: Task): void {
+    const { recent, excuses } = this.#sim;
+    const fetched = recent.findNow((state) => listFetched(state, task)[0]);
+    if (fetched === undefined) return;
+    const early = this.#early.get(task.id);
+    const isSurplus = early?.isSurplus || !recent.findNow((state) => findNeeded(state, task));
+    excuses.require(
+      { kind: "a run starts during a fetch", wasPlaced: early === undefined, isSurplus },
+      `the scheduled ${labelTask(task)} starts while ${fetched.volumes} is fetched`,
+    );
   }
 
   /** After its switch, a restore has a node, and the ledger knows what a task must find there. */
@@ -82,13 +91,15 @@ function isSurplus({ operation, volumes: [name = ""] }: VolumeSet, sets: State["
   return isPerNode(name) && operation?.target === undefined && isOneBack;
 }
 
-/** A volume of the task's stack that a restore is fetching, if the task is a scheduled run. */
-function findFetched({ services, sets }: State, { serviceId }: Task): string | undefined {
+/** The sets of the task's stack that a restore is fetching, if the task is a scheduled run. */
+function listFetched({ services, sets }: State, { serviceId }: Task): readonly VolumeSet[] {
   const job = services.find(({ id }) => id === serviceId)?.spec;
-  if (job?.mode.kind !== "replicated-job" || job.mode.schedule === undefined) return undefined;
+  if (job?.mode.kind !== "replicated-job" || job.mode.schedule === undefined) return [];
   const stack = services.filter(({ spec }) => spec.labels[STACK_LABEL] === job.labels[STACK_LABEL]);
-  return sets
-    .filter((set) => isCopying(set) && !isSurplus(set, sets))
-    .flatMap(({ volumes }) => volumes)
-    .find((name) => stack.some(({ spec }) => namesVolume(spec, name)));
+  const isMounted = (name: string): boolean => stack.some(({ spec }) => namesVolume(spec, name));
+  return sets.filter((set) => isCopying(set) && set.volumes.some(isMounted));
+}
+
+function findNeeded(state: State, task: Task): VolumeSet | undefined {
+  return listFetched(state, task).find((set) => !isSurplus(set, state.sets));
 }

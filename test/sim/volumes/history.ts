@@ -78,6 +78,11 @@ export class History {
     );
   }
 
+  /** True if a service of this name had been removed by then. */
+  wasRemoved(name: string, by: number): boolean {
+    return this.#removals.some(({ at, spec }) => spec.name === name && at <= by);
+  }
+
   #serviceChanged({ id, spec, removed }: Service, isGone: boolean): void {
     const now = this.#world.clock.now();
     if ((removed || isGone) && !this.removedAt.has(id)) {

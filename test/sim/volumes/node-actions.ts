@@ -8,7 +8,7 @@ import { drainOne } from "../world/service-operations.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { checkPruned } from "./data-checks.ts";
 import { listMountedVolumes } from "./history.ts";
-import type { Action, CarelessOperator, Done } from "./operator.ts";
+import type { Action, CarelessOperator, Done, SimUser } from "./operator.ts";
 import { listSources } from "./specs.ts";
 import type { VolumeWorld } from "./volume-world.ts";
 
@@ -19,7 +19,7 @@ export const NODE_ACTIONS: Readonly<Record<string, Action>> = {
   "drains and activations": { weight: 2, run: drain },
   "node removals": { weight: 1, run: removeNode },
   "machines that joined again": { weight: 1, run: rejoin },
-  prunes: { weight: 2, run: prune },
+  prunes: { weight: 2, run: pruneAny },
   "volume removals": { weight: 1, run: removeVolume },
   "copies forgotten": { weight: 1, run: forget },
   restores: { weight: 2, run: restore },
@@ -45,8 +45,8 @@ function removeNode(operator: CarelessOperator, done: Done): void {
     if (isGone()) return done(true);
     operator.note(`remove node ${node.name}`);
     sim.removedMachines.add(node.name);
-    for (const directory of sim.retiredAt.keys()) {
-      if (directory.machine === node.name) sim.retiredAt.delete(directory);
+    for (const [{ machine }, retirement] of sim.retirements) {
+      if (machine === node.name) retirement.wasOutOfSight = true;
     }
     const command = { kind: "remove-node", nodeId: node.config.nodeId, force: true } as const;
     operator.send(command, () => clock.after(200, attempt));
@@ -62,10 +62,13 @@ function rejoin(operator: CarelessOperator, done: Done): void {
   done(true);
 }
 
+function pruneAny(operator: CarelessOperator, done: Done): void {
+  prune(operator, operator.random.pick(operator.sim.world.workers), done);
+}
+
 /** `docker volume prune --all` */
-function prune(operator: CarelessOperator, done: Done): void {
-  const { sim, random } = operator;
-  const node = random.pick(sim.world.workers);
+export function prune(operator: SimUser<VolumeWorld>, node: SimNode, done: Done): void {
+  const { sim } = operator;
   const worker = node.liveWorker;
   if (worker === undefined) return done(false);
   const free = [...sim.disk(node.name).present.values()].filter(({ name }) => !holds(worker, name));
@@ -154,8 +157,8 @@ function chooseCopy(operator: CarelessOperator): VolumeCopy | undefined {
   return operator.choose(lost.length === 0 || operator.random.once(3) ? copies : lost);
 }
 
-function retire(
-  operator: CarelessOperator,
+export function retire(
+  operator: SimUser<VolumeWorld>,
   copy: VolumeCopy,
   to: SimNode | undefined,
   done: Done,
@@ -175,11 +178,12 @@ function retire(
   operator.send({ ...command, ...(to && { to: to.config.nodeId }) }, (isAccepted) => {
     answered(isAccepted);
     const { present, hidden } = sim.disk(machine);
-    const directory = present.get(name);
-    // The cluster keeps no record of a retired copy that it cannot find.
-    const isFound = !copy.isMissing && !hidden.has(name) && sim.history.view.nodes.get(copy.nodeId);
-    if (isAccepted && !isInUse && isFound && directory && directory.reportedAt < askedAt)
-      sim.retiredAt.set(directory, askedAt);
+    const directory = hidden.get(name) ?? present.get(name);
+    if (isAccepted && directory !== undefined) {
+      const isLost = copy.isMissing || hidden.has(name) || !sim.history.view.nodes.get(copy.nodeId);
+      const wasOutOfSight = isLost || directory.reportedAt >= askedAt;
+      sim.retirements.set(directory, { at: askedAt, isInUse, wasOutOfSight });
+    }
     done(isAccepted);
   });
 }
@@ -197,7 +201,8 @@ function unmount(operator: CarelessOperator, done: Done): void {
   const { name, machine } = directory;
   operator.note(`unmount ${name} on ${machine}`);
   disk.hide(directory);
-  sim.retiredAt.delete(directory);
+  const retirement = sim.retirements.get(directory);
+  if (retirement !== undefined) retirement.wasOutOfSight = true;
   if (random.once(2)) {
     disk.open(name);
     sim.count("directories replaced by empty ones");

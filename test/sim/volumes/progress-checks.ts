@@ -1,13 +1,24 @@
-/** After the faults, every task runs or waits for a true reason, and the cluster writes nothing. */
+/** After the faults, every task runs and the cluster writes nothing. excuses.ts lets some wait. */
 import { assert } from "@skein/common/assert";
 import { isOneOffJob } from "@skein/common/model/one-off";
-import type { Service } from "@skein/common/model/service";
+import type { Service, TaskSpec } from "@skein/common/model/service";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { nodesReady } from "../world/run-seed.ts";
 import { describeTask, getRules, listMountedVolumes } from "./history.ts";
 import { allowsMachine } from "./specs.ts";
 import type { Copy, VolumeWorld } from "./volume-world.ts";
+
+/** What a pending task says of itself. */
+export interface Wait {
+  readonly error: string;
+  /** The copies that the error names. The task mounts each, and each may have data. */
+  readonly copies: readonly Copy[];
+  /** Has the constraints that apply. */
+  readonly rules: TaskSpec;
+  /** The machines that take new tasks. */
+  readonly active: readonly string[];
+}
 
 /** Longer than a node takes to look at its volumes again. */
 const QUIET_MS = 6000;
@@ -47,7 +58,7 @@ function findFault(sim: VolumeWorld): string | undefined {
       (task) =>
         !running.some(({ taskId }) => taskId === task.id) &&
         !isDone(service, task) &&
-        !waitsWithReason(sim, task),
+        !maybeExcuseWait(sim, task),
     );
     if (stuck !== undefined) return describeTask(stuck);
   }
@@ -73,29 +84,18 @@ function listActiveMachines({ history }: VolumeWorld): readonly string[] {
     .map(({ description }) => description.hostname);
 }
 
-function waitsWithReason(sim: VolumeWorld, task: Task): boolean {
+function maybeExcuseWait(sim: VolumeWorld, task: Task): boolean {
   const { state, error = "" } = task.status;
-  if (state !== "pending") return false;
-  const rules = getRules(sim.history.view, task);
-  const active = listActiveMachines(sim);
-  if (error.startsWith("no suitable node"))
-    return !active.some((machine) => allowsMachine(rules, machine));
   const copies = [...error.matchAll(/volume (\S+) on (\S+)/g)].map(
     ([, name = "", machine = ""]) => ({ name, machine }),
   );
-  const machine = copies[0]?.machine;
   const isNeeded = (copy: Copy): boolean =>
     listMountedVolumes(task).includes(copy.name) && mayHaveData(sim, copy);
-  if (machine === undefined || !copies.every(isNeeded)) return false;
-  if (error.includes("the node was removed")) return sim.removedMachines.has(machine);
-  if (error.includes("availability is drain")) return !active.includes(machine);
-  if (error.includes("does not meet")) return !allowsMachine(rules, machine);
-  if (error.includes("is missing"))
-    return copies.some(({ name }) => sim.disk(machine).hidden.has(name));
-  if (!error.includes("must be on the same node")) return false;
-  // No task needs two copies of one volume.
-  if (new Set(copies.map(({ name }) => name)).size < copies.length) return false;
-  return sim.removedMachines.has(machine) || copies.some((copy) => copy.machine !== machine);
+  if (state !== "pending" || !copies.every(isNeeded)) return false;
+
+  const rules = getRules(sim.history.view, task);
+  const wait = { error, copies, rules, active: listActiveMachines(sim) };
+  return sim.excuses.maybeExcuse({ kind: "a task waits", wait }, describeTask(task));
 }
 
 /** The cluster must assume that a task which it has placed has written something. */
@@ -103,7 +103,9 @@ function mayHaveData(sim: VolumeWorld, copy: Copy): boolean {
   const { name, machine } = copy;
   const placed = sim.history.listPlacements(name, machine);
   if (placed.some(({ at }) => at >= sim.getAskedAt(copy))) return true;
-  return sim
-    .listDirectories(name)
-    .some((one) => one.machine === machine && one.lines.length > 0 && !sim.retiredAt.has(one));
+  return sim.listDirectories(name).some((one) => {
+    const retirement = sim.retirements.get(one);
+    const isRetired = retirement !== undefined && !retirement.isInUse && !retirement.wasOutOfSight;
+    return one.machine === machine && one.lines.length > 0 && !isRetired;
+  });
 }

@@ -25,19 +25,24 @@ export function runVolumeSeed({ seed }: { readonly seed: number }): SeedReport {
   }
 }
 
-function run(seed: number, sim: VolumeWorld): SeedReport {
+export function startCluster(sim: VolumeWorld): void {
   const { world, history } = sim;
+  watchData(sim);
+  world.start();
+  world.until("nodes ready", 30_000, () => nodesReady(world));
+  const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
+  world.until("a table of volumes", 30_000, () => getVersion() >= FEATURES.volumes);
+}
+
+function run(seed: number, sim: VolumeWorld): SeedReport {
+  const { world } = sim;
   for (const [at, { name }] of world.workers.entries()) {
     sim
       .disk(name)
       .open(`old${at + 1}`)
       .lines.push({ replica: "", at: 0 });
   }
-  watchData(sim);
-  world.start();
-  world.until("nodes ready", 30_000, () => nodesReady(world));
-  const getVersion = (): number => history.view.cluster?.clusterVersion ?? 0;
-  world.until("a table of volumes", 30_000, () => getVersion() >= FEATURES.volumes);
+  startCluster(sim);
   const operator = new CarelessOperator(sim, { ...SERVICE_ACTIONS, ...NODE_ACTIONS });
   world.run(CALM_MS);
   injectFaults(world, FAULT_MS);
@@ -50,5 +55,6 @@ function run(seed: number, sim: VolumeWorld): SeedReport {
   const { trace, clock } = world;
   const operations = Object.values(operator.counts).reduce((sum, count) => sum + count, 0);
   const counts = { ...operator.counts, ...sim.counts };
-  return { seed, trace, events: clock.ran(), virtualMs: clock.now(), operations, counts };
+  const size = { events: clock.ran(), virtualMs: clock.now(), operations };
+  return { seed, trace, ...size, counts, excuses: sim.excuses.report };
 }

@@ -4,7 +4,7 @@ import { isOneOffJob } from "@skein/common/model/one-off";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import type { CommandOf } from "@skein/manager/store/command";
 import { withVolumePolicy } from "@skein/manager/store/volumes/policy";
-import type { Action, CarelessOperator, Done } from "./operator.ts";
+import type { Action, CarelessOperator, Done, SimUser } from "./operator.ts";
 import {
   drawRelease,
   drawSpec,
@@ -15,6 +15,7 @@ import {
   toOneOff,
   withSources,
 } from "./specs.ts";
+import type { VolumeWorld } from "./volume-world.ts";
 
 const SERVICES_MAX = 5;
 
@@ -129,7 +130,10 @@ function constrain({ random, sim }: CarelessOperator, spec: ServiceSpec): Servic
   return { ...spec, task: { ...spec.task, constraints } };
 }
 
-function create(operator: CarelessOperator, sent: ServiceSpec): CommandOf<"create-service"> {
+export function create(
+  operator: SimUser<VolumeWorld>,
+  sent: ServiceSpec,
+): CommandOf<"create-service"> {
   operator.note(`create ${describeSpec(sent)}`);
   return {
     kind: "create-service",

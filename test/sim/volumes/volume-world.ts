@@ -2,8 +2,10 @@
 import { must } from "@skein/common/assert";
 import type { TaskId } from "@skein/common/ids";
 import type { RunSpec } from "@skein/worker/engine/engine";
+import { ExcuseLedger } from "../excuses.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { World } from "../world/world.ts";
+import { type Breach, EXCUSES } from "./excuses.ts";
 import { History, labelTask, type Placement } from "./history.ts";
 import { type Directory, type Line, SimVolumeDisk } from "./volume-disk.ts";
 
@@ -40,16 +42,29 @@ export type Situation = (typeof SITUATIONS)[number];
 
 export type Copy = Pick<Directory, "name" | "machine">;
 
+/** The user gave up a directory, but left its files. */
+export interface Retirement {
+  readonly at: number;
+  /** A task was running on it, and went on. */
+  readonly isInUse: boolean;
+  /** Then or since, it was not reported yet, or was missing, or its node was removed. */
+  wasOutOfSight: boolean;
+}
+
 export class VolumeWorld {
   readonly world: World;
   readonly history: History;
   readonly counts: Record<string, number> = Object.fromEntries(SITUATIONS.map((key) => [key, 0]));
+  readonly excuses: ExcuseLedger<Breach, VolumeWorld> = new ExcuseLedger<Breach, VolumeWorld>(
+    EXCUSES,
+    () => this,
+    (line) => this.world.note(line),
+  );
   /** The earlier name of each renamed service. */
   readonly renamedFrom = new Map<string, string>();
   /** The machines whose node was removed. Some have joined again. */
   readonly removedMachines = new Set<string>();
-  /** When the user gave up a directory but left its files. */
-  readonly retiredAt = new Map<Directory, number>();
+  readonly retirements = new Map<Directory, Retirement>();
   /** The directory that each task has appended to, by "task/volume". */
   readonly writtenBy = new Map<string, Directory>();
   readonly restored = new Set<Directory>();

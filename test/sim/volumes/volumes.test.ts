@@ -6,8 +6,11 @@
  */
 import { expect } from "chai";
 import { IS_LONG } from "../../support/tier.ts";
-import { describeCounts, type SeedReport, sumCounts, zeros } from "../report.ts";
+import { itNeedsEachExcuse, itQuotesTheManual } from "../excuse-tests.ts";
+import { describeCounts, type SeedReport, sumCounts, sumExcuses, zeros } from "../report.ts";
 import { listSeeds } from "../seeds.ts";
+import { EXCUSE_EXAMPLES } from "./excuse-examples.ts";
+import { EXCUSES } from "./excuses.ts";
 import { runVolumeSeed } from "./run-volume-seed.ts";
 
 const SEEDS = listSeeds({ count: 6, variable: "SKEIN_VOLUME_SEEDS" });
@@ -33,6 +36,7 @@ describe("volumes under a careless operator, simulated", () => {
       reports.push(runVolumeSeed({ seed }));
     }
     console.log(`      ${describeCounts(sumCounts(reports))}`);
+    console.log(`      excuses: ${describeCounts(sumExcuses(reports))}`);
     expect(zeros(sumCounts(reports)), "never happened").to.deep.equal([]);
   });
 
@@ -42,4 +46,9 @@ describe("volumes under a careless operator, simulated", () => {
       expect(runVolumeSeed(first).trace).to.deep.equal(first.trace);
     });
   }
+});
+
+describe("the excuses of the volume simulator", () => {
+  itQuotesTheManual(EXCUSES);
+  itNeedsEachExcuse(EXCUSE_EXAMPLES);
 });
