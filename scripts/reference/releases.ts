@@ -72,7 +72,11 @@ export const RELEASES: readonly Release[] = [
       "A service can have its own error page, which only upgraded nodes show",
     ],
   },
-  { version: "0.18.0", formats: {}, features: [] },
+  {
+    version: "0.18.0",
+    formats: { COMMAND_VERSION: 19 },
+    features: ["A rollback's results and a drain's replacements are recorded in fields"],
+  },
 ];
 
 /** The formats of the last of these releases. */

@@ -169,6 +169,9 @@ export const FEATURES = {
   compression: 18,
   /** `skein.http.error-page`. Older managers refuse it, and would let its config be removed. */
   errorPage: 18,
+
+  /** A revision's `isPartial`, `isRemoved` in a rollback's results, and a slot's `drainedNode`. */
+  typedResults: 19,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

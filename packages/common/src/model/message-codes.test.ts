@@ -43,6 +43,7 @@ const RELEASED: Record<StoredCode, readonly string[]> = {
   "machine-lost": ["task: non-zero exit (137): its machine went off"],
   "restarted-locally": ["restarted by its node without a leader after exit code 1"],
   "stopped-locally": ["its local node was stopped"],
+  drained: ["node worker-1 is drained", "worker-1"],
   "keeps-exiting": ["its worker keeps exiting: no space left on device"],
   "manual-rollback": ["rolled back to 3"],
   "partial-rollback": ["returned to 1, except shop_db, shop_web"],

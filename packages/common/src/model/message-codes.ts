@@ -26,6 +26,7 @@ const PATTERNS = {
   "restarted-locally": /^restarted by its node without a leader/,
   // A slot's reason.
   "stopped-locally": /^its local node was stopped$/,
+  drained: /^node (\S+) is drained$/,
   // Task warnings.
   "not-listening": / yet$/,
   "partly-listening": / serves its other ports, but does not listen on (.*)/,

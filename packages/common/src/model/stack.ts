@@ -46,6 +46,8 @@ const undoRowSchema = v.object({
   hasServed: mark,
   /** It runs once per deployment, as a migration does. */
   isJob: mark,
+  /** It was gone before the rollback, and stays so. Since command version 19. */
+  isRemoved: mark,
 });
 export type UndoRow = Decoded<typeof undoRowSchema>;
 
@@ -152,6 +154,8 @@ export const stackRevisionSchema = v.object({
   outcome: v.exactOptional(
     v.picklist(["deploying", "succeeded", "failed", "superseded", "returned"]),
   ),
+  /** With `returned`: some services stayed as they were. Since command version 19. */
+  isPartial: v.exactOptional(flag),
   failure: v.exactOptional(deploymentFailureSchema),
   /** Since command version 17. Absent if the site was not watched. */
   site: v.exactOptional(siteResultSchema),
@@ -192,13 +196,14 @@ export function isManualRollback({ rolledBackTo, started, note }: StackRevision)
 }
 
 /** Before command version 18, an automatic rollback only copied the good revision. */
-export function isPartialRollback({ outcome, note }: StackRevision): boolean {
-  return outcome === "returned" && hasMessageCode({ message: note }, "partial-rollback");
+export function isPartialRollback({ outcome, isPartial, note }: StackRevision): boolean {
+  if (outcome !== "returned") return false;
+  return isPartial ?? hasMessageCode({ message: note }, "partial-rollback");
 }
 
 /** True if the service was gone before the rollback, which did not create it again. */
-export function staysRemoved({ reason }: UndoRow): boolean {
-  return hasMessageCode({ message: reason }, "stays-removed");
+export function staysRemoved({ isRemoved, reason }: UndoRow): boolean {
+  return isRemoved ?? hasMessageCode({ message: reason }, "stays-removed");
 }
 
 /** "returned to 1, except shop_web" */

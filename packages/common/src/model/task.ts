@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import type { NodeId, ServiceId, TaskId } from "../ids.ts";
 import { count, type Decoded, flag, id, shortText, stringMap } from "../schema.ts";
-import { hasMessageCode, type MessageCode } from "./message-codes.ts";
+import { hasMessageCode, type MessageCode, readMessageValues } from "./message-codes.ts";
 import { networkAddressSchema } from "./network.ts";
 import { portSpecSchema, taskSpecSchema } from "./service.ts";
 import { desiredStateSchema, taskStateSchema } from "./task-state.ts";
@@ -133,8 +133,17 @@ export const slotSchema = v.object({
   reason: v.exactOptional(shortText),
   /** The reason is that its local node was stopped. */
   stoppedLocally: v.exactOptional(v.literal(true)),
+  /** The reason is that this node was drained. Since command version 19. */
+  drainedNode: v.exactOptional(id<NodeId>()),
 });
 export type Slot = Decoded<typeof slotSchema>;
+
+/** True if the slot's last task was replaced because this node was drained. */
+export function wasDrainedFrom(slot: Slot, nodeId: NodeId, hostname: string): boolean {
+  if (slot.drainedNode !== undefined) return slot.drainedNode === nodeId;
+  return readMessageValues(slot.reason ?? "", "drained")[0] === hostname;
+}
+
 /** "web.1", or "web.<node id>" for a global service, as in Docker. */
 export function taskName(task: Pick<Task, "serviceName" | "slot" | "pinnedTo">): string {
   return `${task.serviceName}.${task.pinnedTo ?? task.slot}`;

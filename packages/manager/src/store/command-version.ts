@@ -11,7 +11,7 @@ import type { RequestTally } from "@skein/common/model/trial";
 import type { Command, CommandOf } from "./command.ts";
 
 /** The highest command version that this binary supports. A release raises it at most once. */
-export const COMMAND_VERSION = 18;
+export const COMMAND_VERSION = 19;
 /**
  * The previous release's command version. A leader raises an older cluster to it before anything
  * else, so only `apply` knows of lower versions.
@@ -120,6 +120,12 @@ function usesLostWrites(command: Command): boolean {
   );
 }
 
+function usesTypedResults(command: Command): boolean {
+  if (command.kind === "fill-slots") return command.items.some((item) => "drainedNode" in item);
+  if (command.kind !== "end-release") return false;
+  return command.failure?.undo?.some(({ isRemoved }) => isRemoved) === true;
+}
+
 /** Fields added after the first version, with the feature that added each, in any order. */
 const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ["ipv6", networkField(({ ipv6 }) => ipv6 === true)],
@@ -158,6 +164,7 @@ const LATER_FIELDS: readonly [Feature, UsesField][] = [
   ],
   ["partialRollbacks", (command) => command.kind === "end-release" && "restored" in command],
   ["lostWrites", usesLostWrites],
+  ["typedResults", usesTypedResults],
   ["timeZones", (command) => command.kind === "run-job" && "previous" in command],
   ["wrongClocks", (command) => command.kind === "run-job" && "isSetBack" in command],
   [

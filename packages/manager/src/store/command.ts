@@ -280,6 +280,7 @@ const simpleCommandSchema = variant("kind", [
         /** The new task gets the spec of the slot's previous task, and not the service's. */
         keepsVersion: v.exactOptional(v.literal(true)),
         stoppedLocally: v.exactOptional(v.literal(true)),
+        drainedNode: v.exactOptional(id<NodeId>()),
         /** The node of a new slot of a global service. An existing slot keeps its node. */
         pinnedTo: v.exactOptional(id<NodeId>()),
       }),

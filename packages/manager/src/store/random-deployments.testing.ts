@@ -27,7 +27,12 @@ function keepService(view: ClusterView, { a, b }: Draw, command: Command): Comma
   const { failure } = command;
   if (failure?.undo === undefined) return command;
 
-  const kept = { service: `kept${a}`, action: "stayed", isKept: true } as const;
+  // `isPartial` must be false too.
+  const isTyped = hasFeature(view.cluster, "typedResults");
+  if (isTyped && b % 2 === 0) return command;
+
+  const removed = isTyped && { isRemoved: true as const };
+  const kept = { service: `kept${a}`, action: "stayed", isKept: true, ...removed } as const;
   const restored = { compose: `{"kept":${b}}`, files: [] };
   return { ...command, failure: { ...failure, undo: [...failure.undo, kept] }, restored };
 }

@@ -33,6 +33,7 @@ function replaceOnSuspicion(view: ClusterView, { a, b }: Numbers): Command {
     keepsFallback: true,
     ...(b % 2 === 0 &&
       hasFeature(view.cluster, "typedCauses") && { stoppedLocally: true as const }),
+    ...(hasFeature(view.cluster, "typedResults") && task.nodeId && { drainedNode: task.nodeId }),
   } as const;
   return { kind: "fill-slots", serviceId: task.serviceId, items: [item] };
 }

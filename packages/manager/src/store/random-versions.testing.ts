@@ -7,7 +7,7 @@ import { createService, port, serviceSpec } from "./testing.ts";
 import type { ClusterView } from "./view.ts";
 
 /** Not `COMMAND_VERSION`: a test must fail until the makers use what a new version adds. */
-const COVERED_VERSION_MAX = FEATURES.shownVolumeLabels;
+const COVERED_VERSION_MAX = FEATURES.typedResults;
 
 const SHARED_PORT = 8080;
 const NEWER_LABELS: readonly Readonly<Record<string, string>>[] = [

@@ -63,7 +63,8 @@ export function withStatus({ ctx }: StoreDraft, task: Task, status: TaskStatus):
 export function makeCurrentTask(draft: StoreDraft, task: Task, reason: string): void {
   const slot = draft.slots.get(slotKey(task.serviceId, task.slot));
   if (slot === undefined) return;
-  const { startAt: _held, servesUntil: _drained, stoppedLocally: _stopped, ...rest } = slot;
+  const { startAt: _held, servesUntil: _overlap, ...untimed } = slot;
+  const { stoppedLocally: _stopped, drainedNode: _drained, ...rest } = untimed;
   const { fallback: _fallback, ...current } = task;
   const generation = slot.generation + 1;
   draft.slots.put({ ...rest, taskId: task.id, generation, failures: 0, reason });

@@ -86,7 +86,11 @@ const FAILURES: readonly Case[] = [
   ],
   [
     "a removed service stays removed",
-    { undo: [{ service: "old", action: "stayed", reason: "it was removed by hand" }] },
+    {
+      undo: [
+        { service: "old", action: "stayed", reason: "it was removed by hand", isRemoved: true },
+      ],
+    },
     {},
     [
       "Cannot",

@@ -3,7 +3,7 @@ import type { DrainItem } from "@skein/common/api/drain-response";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import type { Node } from "@skein/common/model/node";
 import { classifyProblem } from "@skein/common/model/problem-kinds";
-import { slotKey, type Task, taskName } from "@skein/common/model/task";
+import { slotKey, type Task, taskName, wasDrainedFrom } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import type { StoreTime } from "@skein/common/time";
 import {
@@ -16,6 +16,7 @@ import {
   isTaskWanted,
   listActiveServices,
   listSlotStates,
+  type SlotState,
 } from "../../leader/orchestrator/slot-state.ts";
 import { describeOperation, findMovingSet } from "../../leader/volumes/sets/holds.ts";
 import { isFallbackTask } from "../../store/fallback.ts";
@@ -69,11 +70,12 @@ export function explainDrainingTask(
 /** The successors of the node's tasks that do not run yet. */
 function listStartingReplacements(view: ClusterView, node: Node): readonly Task[] {
   // The history limit may have deleted the earlier task.
-  const reason = `node ${nodeName(node)} is drained`;
+  const isFromNode = ({ slot, others }: SlotState): boolean =>
+    wasDrainedFrom(slot, node.id, node.description.hostname) || others().at(-1)?.nodeId === node.id;
   return listActiveServices(view)
     .flatMap((service) => listSlotStates(view, service))
     .filter(({ task }) => task !== undefined && isStarting(task) && task.nodeId !== node.id)
-    .filter(({ slot, others }) => slot.reason === reason || others().at(-1)?.nodeId === node.id)
+    .filter(isFromNode)
     .flatMap(({ task }) => task ?? []);
 }
 

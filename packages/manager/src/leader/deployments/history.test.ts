@@ -1,5 +1,6 @@
 /** What the history records of a partial rollback, and where a later rollback goes. */
 import { must } from "@skein/common/assert";
+import { findLastFailure } from "@skein/common/model/stack";
 import { expect } from "chai";
 import { findStackRollback } from "../../api/stack/repeats.ts";
 import { program, type Services, shop } from "../../api/stack/small-stack.testing.ts";
@@ -24,6 +25,7 @@ class StackOfVersion17 extends Stack {
   }
 }
 
+const isPartial = ({ revisions }: Stack) => revisions.at(-1)?.isPartial;
 const getNote = ({ revisions }: Stack) => revisions.at(-1)?.note;
 
 /** Deploys a good file, and rolls back from it without `--to`. */
@@ -49,9 +51,20 @@ describe("the history of a partial rollback", () => {
     const stack = live();
     stack.deploy(app(2));
     expect(getNote(stack.crash("worker"))).to.equal("returned to 1, except s_web");
+    expect(isPartial(stack)).to.equal(true);
     expect(getNote(stack.crash("web").finish())).to.equal("returned to 1");
+    expect(isPartial(stack)).to.equal(false);
     expect(stack.outcomes).to.equal("succeeded failed returned");
     expect(describeFile(stack)).to.equal("web=v1 worker=v1");
+  });
+
+  it("marks a service that stays removed", () => {
+    const stack = live();
+    stack.deploy(app(2));
+    stack.apply({ kind: "remove-service", serviceId: stack.named("web").id });
+    const { undo = [] } = findLastFailure(stack.crash("worker").finish().revisions) ?? {};
+    const removed = undo.filter(({ isRemoved }) => isRemoved).map(({ service }) => service);
+    expect(removed).to.deep.equal(["s_web"]);
   });
 
   it("keeps the version through more failures than the history holds", () => {

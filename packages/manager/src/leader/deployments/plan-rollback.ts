@@ -1,6 +1,7 @@
 /** Turns the decisions of an automatic rollback (rules.ts) into one command. */
 import { must } from "@skein/common/assert";
 import { serviceId, taskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service, ServiceSpec } from "@skein/common/model/service";
 import { isSingleton } from "@skein/common/model/singleton";
 import type {
@@ -193,7 +194,10 @@ function planOldVersion(rollback: Rollback, row: Decision): Plan {
 function planMissing(rollback: Rollback, change: DeploymentChange): Plan {
   const { before } = change;
   if (before === undefined) return { action: "removed" };
-  if (change.spec) return recordBlocked("it was removed by hand during the deployment");
+
+  const removed = hasFeature(rollback.view.cluster, "typedResults") && { isRemoved: true as const };
+  if (change.spec)
+    return { ...recordBlocked("it was removed by hand during the deployment"), ...removed };
 
   // A new singleton may be the same one under another name.
   const successor = rollback.decisions.filter(remains).find((row) => {
@@ -204,11 +208,12 @@ function planMissing(rollback: Rollback, change: DeploymentChange): Plan {
   });
   if (successor) {
     const record = successor.rule.result === "block" ? recordBlocked : recordKept;
-    return record(`it was removed, and ${successor.change.name} has taken its place`);
+    const reason = `it was removed, and ${successor.change.name} has taken its place`;
+    return { ...record(reason), ...removed };
   }
 
   const obstacle = explainUnsafeSpec(rollback, undefined, before);
-  if (obstacle) return recordBlocked(`it was removed, and ${obstacle}`);
+  if (obstacle) return { ...recordBlocked(`it was removed, and ${obstacle}`), ...removed };
   return { ...ROLLED_BACK, steps: [buildCreateStep(rollback.newId(), before)] };
 }
 

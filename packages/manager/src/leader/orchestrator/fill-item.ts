@@ -1,5 +1,5 @@
 /** Builds the command items that give a slot a new task and that ask the old task to stop. */
-import type { TaskId } from "@skein/common/ids";
+import type { NodeId, TaskId } from "@skein/common/ids";
 import type { Service } from "@skein/common/model/service";
 import type { Slot, Task } from "@skein/common/model/task";
 import { addStoreTime, type StoreTime } from "@skein/common/time";
@@ -28,6 +28,7 @@ export interface ReplacementTask {
   /** The new task gets the old task's version (trial.ts). */
   readonly keepsVersion?: true;
   readonly stoppedLocally?: true;
+  readonly drainedNode?: NodeId;
   readonly reason: string;
 }
 

@@ -113,6 +113,17 @@ describe("restart", () => {
     expect(cluster.describe("web")).to.deep.equal(["web.1 w1 shutdown wanted=shutdown"]);
   });
 
+  it("records the drained node in the slot, until its next replacement", () => {
+    const cluster = running();
+    cluster.join("w2");
+    cluster.setNode("w1", { availability: "drain" });
+    cluster.converge();
+    expect(cluster.view.slots.list()[0]?.drainedNode).to.equal(cluster.node("w1").id);
+    end(cluster);
+    cluster.converge();
+    expect(cluster.view.slots.list()[0]).to.not.have.property("drainedNode");
+  });
+
   it("stops trying when the attempts are used up", () => {
     const cluster = new SmallCluster(1);
     cluster.join("w1");

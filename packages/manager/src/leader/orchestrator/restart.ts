@@ -15,6 +15,7 @@
  *       fallback (fallback.ts). `SuspicionLimits` bounds how many are replaced at once.
  */
 import { taskId } from "@skein/common/ids";
+import { hasFeature } from "@skein/common/model/features";
 import type { Service } from "@skein/common/model/service";
 import { isTerminal } from "@skein/common/model/task-state";
 import { addStoreTime } from "@skein/common/time";
@@ -94,13 +95,15 @@ function planSuccessor(
   context: ControllerContext,
   service: Service,
   { slot, task, others }: SlotState,
-  { reason, retry, startFirst, suspicion }: Extract<SlotDecision, { readonly kind: "replace" }>,
+  decision: Extract<SlotDecision, { readonly kind: "replace" }>,
 ): FillSlotItem {
+  const { reason, retry, startFirst, suspicion, drainedNode } = decision;
   const { view, now, newId } = context;
   const successor = {
     taskId: taskId(newId()),
     failures: retry?.failures ?? 0,
     reason,
+    ...(drainedNode && hasFeature(view.cluster, "typedResults") && { drainedNode }),
     ...(isStoppedLocally(view, task) && {
       reason: "its local node was stopped",
       stoppedLocally: true as const,

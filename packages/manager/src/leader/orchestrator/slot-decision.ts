@@ -3,6 +3,7 @@
  * supervisor acts on the decision. The update supervisor skips slots whose decision is `replace`.
  */
 
+import type { NodeId } from "@skein/common/ids";
 import type { Task } from "@skein/common/model/task";
 import { isTerminal } from "@skein/common/model/task-state";
 import { type StoreTime, storeTime } from "@skein/common/time";
@@ -48,6 +49,7 @@ export type SlotDecision =
       readonly retry?: RestartBackoff;
       readonly startFirst?: true;
       readonly suspicion?: "node-down" | "unhealthy";
+      readonly drainedNode?: NodeId;
     };
 
 const KEEP: SlotDecision = { kind: "keep" };
@@ -108,7 +110,7 @@ function decideByNode(view: ClusterView, task: Task, now: StoreTime): SlotDecisi
   const reason = `node ${name} is drained`;
   if (!restarts) return { kind: "stop", reason };
   const startFirst = (isServing(task) || isUnhealthy(task)) && mayOverlap(view, task, "move");
-  return { kind: "replace", reason, ...(startFirst ? { startFirst } : {}) };
+  return { kind: "replace", reason, drainedNode: node.id, ...(startFirst ? { startFirst } : {}) };
 }
 
 function decideUnhealthy(view: ClusterView, task: Task): SlotDecision {

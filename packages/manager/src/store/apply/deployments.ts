@@ -73,8 +73,9 @@ function recordOutcome(row: StackRevision, deployment: Deployment, command: End)
 
 /** Going back or forward adds a revision, as a rollback does, so the last one is in effect. */
 function recordFailure(draft: StoreDraft, stack: Deploying, number: number, command: End): void {
-  const recordsPartial = draft.ctx.commandVersion >= FEATURES.partialRollbacks;
-  const inEffect = buildNextRevision(stack, number, command, recordsPartial);
+  const { commandVersion } = draft.ctx;
+  const recordsPartial = commandVersion >= FEATURES.partialRollbacks;
+  const inEffect = buildNextRevision(stack, number, command, commandVersion);
   const last = must(stack.revisions.at(-1), "a revision");
 
   // A further step of a rollback amends the revision that its first step added.
@@ -106,7 +107,7 @@ function buildNextRevision(
   { revisions }: Stack,
   number: number,
   { failure, restored }: End,
-  recordsPartial: boolean,
+  commandVersion: number,
 ): StackRevision | undefined {
   const { undo = [], wentForward } = failure ?? {};
   const failed = revisions.find((row) => row.number === number);
@@ -117,8 +118,10 @@ function buildNextRevision(
   if (!target || stayed.length === undo.length) return undefined;
 
   const { site: _site, requests: _requests, rolledBackTo: _manual, ...copy } = target;
-  const note = formatRollbackNote(`returned to ${target.number}`, recordsPartial ? stayed : []);
-  return { ...copy, ...restored, note, outcome: "returned" };
+  const exceptions = commandVersion >= FEATURES.partialRollbacks ? stayed : [];
+  const note = formatRollbackNote(`returned to ${target.number}`, exceptions);
+  const marks = commandVersion >= FEATURES.typedResults && { isPartial: stayed.length > 0 };
+  return { ...copy, ...restored, note, outcome: "returned", ...marks };
 }
 
 function endSupervision(stack: Deploying): Deployment {

@@ -67,6 +67,7 @@ function fillSlot(draft: StoreDraft, service: Service, item: FillItem): void {
     ...(startAt === undefined ? {} : { startAt }),
     ...(reason === undefined ? {} : { reason }),
     ...(item.stoppedLocally && { stoppedLocally: true }),
+    ...(item.drainedNode && { drainedNode: item.drainedNode }),
   };
   draft.slots.put(next);
   draft.tasks.put({

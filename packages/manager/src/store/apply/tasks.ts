@@ -129,7 +129,7 @@ export const applySetDesiredState: CommandHandler<"set-desired"> = (draft, comma
 function storeReason(draft: StoreDraft, task: Task, reason: string): void {
   const slot = draft.slots.get(slotKey(task.serviceId, task.slot));
   if (slot?.taskId !== task.id || slot.reason === reason) return;
-  const { stoppedLocally: _stopped, ...rest } = slot;
+  const { stoppedLocally: _stopped, drainedNode: _drained, ...rest } = slot;
   draft.slots.put({ ...rest, reason });
 }
 
