@@ -12,7 +12,7 @@
  */
 
 import type { NodeId } from "@skein/common/ids";
-import { LOG_EVENTS } from "@skein/common/io/log";
+import { type LogEvent } from "@skein/common/io/log";
 import type { MemberStateUpdate } from "@skein/common/wire/gossip-messages";
 import { queueBroadcast, republishOwnKeys } from "./dissemination.ts";
 import type { GossipStep } from "./protocol.ts";
@@ -139,8 +139,9 @@ function onMemberDead(
   state.topologyChanged = true;
   state.membersChanged = true;
   state.changedOwners.add(subject);
-  const fields = { nodeId: subject, evidence: evidence ?? "told" };
-  step.emit({ kind: "note", level: "info", message: LOG_EVENTS.memberDead, fields });
+  const event: LogEvent = "member-dead";
+  const fields = { event, nodeId: subject, evidence: evidence ?? "told" };
+  step.emit({ kind: "note", level: "info", message: "member is dead", fields });
 }
 
 function onMemberRevived(state: GossipState, subject: NodeId): void {

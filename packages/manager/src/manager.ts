@@ -7,7 +7,7 @@
 import { unreachable } from "@skein/common/assert";
 import { StateMachineDriver } from "@skein/common/host/driver";
 import type { RaftId, RequestId } from "@skein/common/ids";
-import { LOG_EVENTS } from "@skein/common/io/log";
+import { type LogEvent } from "@skein/common/io/log";
 import type { LinkAcceptor, Listener, RefusalCause } from "@skein/common/io/network";
 import { getListenHost } from "@skein/common/model/node-config";
 import { fail } from "@skein/common/result";
@@ -385,7 +385,8 @@ export class Manager {
     const { log, metrics } = this.#deps;
     const { role, term } = effect;
     const isElected = role === "leader" && effect.ready;
-    log.write("info", LOG_EVENTS.raftRole, {
+    log.write("info", "raft role", {
+      event: "raft-role" satisfies LogEvent,
       role,
       term,
       leader: effect.leader,

@@ -1,5 +1,5 @@
 /** What the dashboard takes from `GET /skein/v1/status`, the source of `skein status`. */
-import type { ManagerStatusResponse } from "@skein/common/api/status-response";
+import { type ManagerStatusResponse, parseProblemObject } from "@skein/common/api/status-response";
 import type { DashboardNode, DashboardProblem, DashboardService } from "@skein/dashboard/protocol";
 
 export interface StatusReport {
@@ -61,9 +61,10 @@ export function listCurrentProblems(
   return report.problems.filter(({ kind, object }) => {
     if (kind === "no-majority") return leader === undefined || leader === report.leader;
     if (isStale) return kind === "disk-full" || (kind === undefined && object === "cluster");
-    if (kind === "node-down") return down.some(({ name }) => object === `node ${name}`);
-    if (!object.startsWith("service ")) return true;
-    const service = services.get(object.slice("service ".length));
+    const { type, name } = parseProblemObject(object);
+    if (kind === "node-down") return down.some((node) => node.name === name);
+    if (type !== "service") return true;
+    const service = services.get(name);
     return service !== undefined && !(kind === "job-failed" && hasRunAgain(service, report));
   });
 }

@@ -57,12 +57,8 @@ export async function handleLauncherRequest(
     }
     case "problems": {
       const partition = launcher.partition && `the network is ${launcher.partition}: skein heal`;
-      return success(
-        launcher
-          .problems()
-          .concat(partition ?? [])
-          .join("\n"),
-      );
+      const lines = launcher.problems().concat(partition ?? []);
+      return { ...success(lines.join("\n")), unserved: launcher.listUnserved() };
     }
     case "remedies":
       return success(JSON.stringify(listRemedies(launcher)));

@@ -13,6 +13,7 @@ import { readProcessStat } from "@skein/common/system/process/process-stat";
 import * as v from "valibot";
 import { findStateDirectory, getLauncherSocketPath } from "./paths.ts";
 import { resolveSocketDirectory } from "./state-directory.ts";
+import { unservedPortSchema } from "./unserved-port.ts";
 
 /** The largest request to the launcher. A list of all node names fits many times over. */
 const CONTROL_REQUEST_BYTES_MAX = 64 * 1024;
@@ -71,7 +72,13 @@ const requestSchema = v.variant("do", [
 ]);
 export type LauncherRequest = Decoded<typeof requestSchema>;
 
-const responseSchema = v.object({ ok: v.boolean(), message: text, code: v.exactOptional(text) });
+const responseSchema = v.object({
+  ok: v.boolean(),
+  message: text,
+  code: v.exactOptional(text),
+  /** In the response to `problems`. */
+  unserved: v.exactOptional(v.array(unservedPortSchema)),
+});
 export type LauncherResponse = Decoded<typeof responseSchema>;
 
 /** A failure that clients act on. They test it with `hasMessageCode`. */

@@ -21,9 +21,9 @@ const LOSS = {
 const line = (ms: number, entry: object): string =>
   JSON.stringify({ time: new Date(AT + ms).toISOString(), ...entry });
 const role = (ms: number, name: string, term: number, ready = false): string =>
-  line(ms, { message: "raft role", role_: name, term_: term, ready });
+  line(ms, { event: "raft-role", role_: name, term_: term, ready });
 const closed = (ms: number, host: string): string =>
-  line(ms, { message: "manager link closed", peer: "m", address: `${host}:2377` });
+  line(ms, { event: "manager-link-closed", peer: "m", address: `${host}:2377` });
 const dead = (ms: number, nodeId: string): string =>
   line(ms, { message: "member is dead", nodeId });
 

@@ -1,7 +1,8 @@
 /** Reconstructs what followed the loss of nodes from the survivors' logs. Pure. */
 
-import { LOG_EVENTS } from "@skein/common/io/log";
+import { type LogEvent } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import { numberAt, textAt } from "../api/json-path.ts";
 
 /** One line of a node's log. */
@@ -80,26 +81,29 @@ export function listFailureObservers(
   loss: NodeFailure,
 ): ReadonlySet<string> {
   const known = lines.flatMap(({ at, node, entry }) => {
-    const lost =
-      textAt(entry, "message") === LOG_EVENTS.memberDead ? readNodeName(entry, "nodeId", loss) : "";
+    const lost = isEvent(entry, "member-dead") ? readNodeName(entry, "nodeId", loss) : "";
     return at >= loss.at && loss.killed.has(lost) ? [`${node} of ${lost}`] : [];
   });
   return new Set(known);
 }
 
+function isEvent(entry: unknown, event: LogEvent): boolean {
+  const code = textAt(entry, "event") || undefined;
+  return hasMessageCode({ code, message: textAt(entry, "message") }, event);
+}
+
 function describeDetection(entry: unknown, loss: NodeFailure): string | undefined {
-  const message = textAt(entry, "message");
-  if (message === LOG_EVENTS.managerLinkClosed) {
+  if (isEvent(entry, "manager-link-closed")) {
     const peer = readNodeName(entry, "address", loss);
     return loss.killed.has(peer) ? `lost the connection to ${peer}` : undefined;
   }
-  if (message !== LOG_EVENTS.memberDead) return undefined;
+  if (!isEvent(entry, "member-dead")) return undefined;
   const lost = readNodeName(entry, "nodeId", loss);
   return loss.killed.has(lost) ? `gossip: ${lost} is dead` : undefined;
 }
 
 function describeRoleChange(entry: unknown): string | undefined {
-  if (textAt(entry, "message") !== LOG_EVENTS.raftRole) return undefined;
+  if (!isEvent(entry, "raft-role")) return undefined;
   const term = numberAt(entry, "term_");
   if (isReadyLeader(entry)) return "serves reads and writes";
   switch (textAt(entry, "role_")) {
@@ -115,8 +119,7 @@ function describeRoleChange(entry: unknown): string | undefined {
 }
 
 function isReadyLeader(entry: unknown): boolean {
-  const isLeader =
-    textAt(entry, "message") === LOG_EVENTS.raftRole && textAt(entry, "role_") === "leader";
+  const isLeader = isEvent(entry, "raft-role") && textAt(entry, "role_") === "leader";
   return isLeader && Reflect.get(Object(entry), "ready") === true;
 }
 

@@ -47,6 +47,7 @@ import { PortHandover } from "./port-handover.ts";
 import { cleanUpTasks } from "./processes.ts";
 import { readOwnBuild } from "./running-build.ts";
 import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
+import { type UnservedPort } from "./unserved-port.ts";
 
 /** How often the launcher retries ports, and looks for frozen nodes and new addresses. */
 const PORT_CHECK_MS = 1000;
@@ -130,8 +131,12 @@ export class Launcher {
     return this.#slowNodes;
   }
 
+  listUnserved(): readonly UnservedPort[] {
+    return [...this.#handover.listUnserved(), ...this.#forwarder.listUnserved()];
+  }
+
   problems(): readonly string[] {
-    const ports = [...this.#handover.problems(), ...this.#forwarder.problems()];
+    const ports = this.listUnserved().map(({ problem }) => problem);
     const links = this.links.map((fault) => `${describeLinkFault(fault)}: skein heal`);
     return [...ports, ...describeSlowNodes(this.#slowNodes), ...links];
   }

@@ -4,7 +4,7 @@
  */
 
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { formatUnservedPort } from "./unserved-port.ts";
+import { describeUnservedPort, type UnservedPort } from "./unserved-port.ts";
 
 const LOCALHOST = "127.0.0.1";
 
@@ -13,8 +13,8 @@ export class PortForwarder {
   readonly #servers = new Map<string, Server>();
   readonly #failed = new Map<string, string>();
 
-  problems(): readonly string[] {
-    return [...this.#failed].map(([address, reason]) => formatUnservedPort(address, reason));
+  listUnserved(): readonly UnservedPort[] {
+    return [...this.#failed].map(([address, reason]) => describeUnservedPort(address, reason));
   }
 
   /** The cluster itself must hold `ports` on 127.0.0.1, or another program would be exposed. */

@@ -15,7 +15,7 @@ import { type BoundHandle, bindWithoutListening } from "@skein/common/system/bou
 import { findPortListeners, formatSocketOwner } from "@skein/common/system/process/socket-owner";
 import { wouldShadowListener } from "@skein/common/system/wildcard-port";
 import { sendToNode } from "./node-process.ts";
-import { formatUnservedPort } from "./unserved-port.ts";
+import { describeUnservedPort, type UnservedPort } from "./unserved-port.ts";
 
 /** A node's published ports, each with its address if it is a loopback port. */
 export type ServedPorts = ReadonlyMap<number, string | undefined>;
@@ -25,7 +25,7 @@ interface Port {
   /** The bound socket, on which the launcher never accepts. */
   handle?: BoundHandle;
   /** Why it is not bound. */
-  problem?: string;
+  problem?: UnservedPort;
   /** Children that were given the socket. */
   readonly given: Set<ChildProcess>;
 }
@@ -44,7 +44,7 @@ export class PortHandover {
   }
 
   /** Describes the ports that cannot be served, for `skein status`. */
-  problems(): readonly string[] {
+  listUnserved(): readonly UnservedPort[] {
     return [...this.#ports.values()].flatMap(({ problem }) => problem ?? []);
   }
 
@@ -132,18 +132,18 @@ export class PortHandover {
     const host = entry.loopback ?? HOST;
     const address = `${formatHostPrefix(host)}${port}`;
     const wasReported = entry.problem !== undefined;
-    entry.problem ??= formatUnservedPort(address, error.message);
+    entry.problem ??= describeUnservedPort(address, error.message);
 
     if (Reflect.get(error, "code") === "EADDRINUSE") {
       const [owner] = await findPortListeners(host, port);
       if (entry.handle !== undefined) return;
       const others = entry.loopback ? "" : "; the nodes' own addresses serve it";
-      entry.problem = formatUnservedPort(
+      entry.problem = describeUnservedPort(
         address,
         `${formatSocketOwner(owner)} listens there${others}`,
       );
     }
-    if (!wasReported) this.#warn(entry.problem);
+    if (!wasReported) this.#warn(entry.problem.problem);
   }
 
   #give(port: number, child: ChildProcess): void {

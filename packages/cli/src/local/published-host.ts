@@ -8,7 +8,7 @@ import { askLauncher } from "./control.ts";
 import { getLocalNodeStates } from "./node-state.ts";
 import { findStateDirectory } from "./paths.ts";
 import { listLiveNodePids } from "./processes.ts";
-import { readUnservedAddress } from "./unserved-port.ts";
+import { readUnservedPorts, type UnservedPort } from "./unserved-port.ts";
 
 /** A launcher answers in milliseconds, unless the machine is overloaded. */
 const LAUNCHER_TIMEOUT_MS = 10_000;
@@ -66,12 +66,14 @@ async function checkLauncher(
   const addresses = ports.map(
     ({ HostIP = "127.0.0.1", PublishedPort }) => `${formatHostPrefix(HostIP)}${PublishedPort}`,
   );
-  return problems.find((line) => addresses.includes(readUnservedAddress(line) ?? ""));
+  return problems.find(({ address }) => addresses.includes(address))?.problem;
 }
 
-/** Returns a line for each address and port that is not served, or undefined without a launcher. */
-export async function fetchPortProblems(stateDir: string): Promise<readonly string[] | undefined> {
+/** Returns each address and port that is not served, or undefined without a launcher. */
+export async function fetchPortProblems(
+  stateDir: string,
+): Promise<readonly UnservedPort[] | undefined> {
   const response = await askLauncher(stateDir, { do: "problems" }, LAUNCHER_TIMEOUT_MS);
   if (response?.ok !== true) return undefined;
-  return response.message.split("\n").filter((line) => readUnservedAddress(line) !== undefined);
+  return response.unserved ?? readUnservedPorts(response.message);
 }

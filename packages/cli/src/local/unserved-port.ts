@@ -1,13 +1,23 @@
-/** The launcher's line for a port that it cannot serve. Released launchers send the same text. */
+/** A published port that the launcher cannot serve. */
+import { readMessageValues } from "@skein/common/model/message-codes";
+import { type Decoded, text } from "@skein/common/schema";
+import * as v from "valibot";
 
-const SEPARATOR = " is not served: ";
+export const unservedPortSchema = v.object({
+  /** "host:port" */
+  address: text,
+  problem: text,
+});
+export type UnservedPort = Decoded<typeof unservedPortSchema>;
 
-export function formatUnservedPort(address: string, reason: string): string {
-  return address + SEPARATOR + reason;
+export function describeUnservedPort(address: string, reason: string): UnservedPort {
+  return { address, problem: `${address} is not served: ${reason}` };
 }
 
-/** Returns "host:port", or undefined for a line about another problem. */
-export function readUnservedAddress(line: string): string | undefined {
-  const end = line.indexOf(SEPARATOR);
-  return end < 0 ? undefined : line.slice(0, end);
+/** A launcher of 0.17.0 sends only the lines of all its problems. */
+export function readUnservedPorts(message: string): readonly UnservedPort[] {
+  return message.split("\n").flatMap((problem) => {
+    const [address] = readMessageValues(problem, "port-unserved");
+    return address === undefined ? [] : [{ address, problem }];
+  });
 }

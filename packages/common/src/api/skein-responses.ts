@@ -100,6 +100,7 @@ export const deletedTaskResponseSchema = v.object({
   /** `unknown` if an earlier release deleted the task. */
   state: v.string(),
   error: v.exactOptional(v.string()),
+  errorCode: v.exactOptional(v.string()),
   createdAt: v.exactOptional(v.number()),
   endedAt: v.number(),
 });

@@ -12,10 +12,12 @@ export const clusterProblemSchema = v.object({
   kind: v.exactOptional(v.string()),
   subject: v.exactOptional(v.string()),
   severity: v.exactOptional(v.string()),
-  /** "node worker-2", "service web", "cluster". */
+  /** "node worker-2", "service web", "cluster". `parseProblemObject` takes it apart. */
   object: v.string(),
   problem: v.string(),
   remedy: v.string(),
+  /** True if the remedy for a wrong port is one command, with no words around it. */
+  isCommand: v.exactOptional(v.boolean()),
   /** The nodes of `skein start` in the remedy. */
   nodesToStart: v.exactOptional(v.array(v.string())),
   /** The node of `skein force-new-cluster` in the remedy. */
@@ -28,6 +30,15 @@ export const clusterProblemSchema = v.object({
   publish: v.exactOptional(v.string()),
 });
 export type ClusterProblem = Decoded<typeof clusterProblemSchema>;
+
+/** A problem's `object` is a type, and then a space and a name if there are several of the type. */
+export function parseProblemObject(object: string): {
+  readonly type: string;
+  readonly name: string;
+} {
+  const [type = "", name = ""] = object.split(/ (.*)/s);
+  return { type, name };
+}
 
 const nodeSchema = v.object({
   id: v.string(),

@@ -8,9 +8,5 @@ export interface Log {
 /** For tests and the simulator. */
 export const silentLog: Log = { write: () => undefined };
 
-/** The messages that the CLI finds in nodes' logs. Released nodes write them, so they must stay. */
-export const LOG_EVENTS = {
-  memberDead: "member is dead",
-  managerLinkClosed: "manager link closed",
-  raftRole: "raft role",
-} as const;
+/** The field `event` of the lines that the CLI finds in nodes' logs. */
+export type LogEvent = "member-dead" | "manager-link-closed" | "raft-role";

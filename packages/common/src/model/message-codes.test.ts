@@ -2,6 +2,7 @@ import { expect } from "chai";
 import {
   formatLinkRejection,
   hasMessageCode,
+  isWrongPassphrase,
   parseCloseReason,
   readMessageValues,
   readWarningPorts,
@@ -48,6 +49,15 @@ const RELEASED: Record<StoredCode, readonly string[]> = {
   "manual-rollback": ["rolled back to 3"],
   "partial-rollback": ["returned to 1, except shop_db, shop_web"],
   "went-forward": ["went forward to 2"],
+  "one-command": ["skein service update --publish-rm 80 --publish-add 80:3000 web"],
+  "wrong-passphrase": [
+    "Cannot use the destination: on manager-1, the passphrase does not open /srv/backups",
+  ],
+  "standby-unlisted": ["the node expects no snapshots of this volume from here"],
+  "port-unserved": ["127.0.0.1:80 is not served: nginx listens there", "127.0.0.1:80"],
+  "member-dead": ["member is dead"],
+  "manager-link-closed": ["manager link closed"],
+  "raft-role": ["raft role"],
   "stays-removed": ["it was removed by hand during the deployment"],
 };
 
@@ -79,6 +89,14 @@ describe("message codes", () => {
     const [wrong = ""] = RELEASED["wrong-address"];
     const warnings = [closed, wrong, wrong.replace("0.0.0.0", "127.0.0.1"), "stopped"];
     expect(warnings.map(readWarningPorts)).to.deep.equal([[81, 82], [3000, 8000], [], []]);
+  });
+
+  it("finds a wrong passphrase by its code, or behind the general code of 0.17.0", () => {
+    const [message = ""] = RELEASED["wrong-passphrase"];
+    expect(isWrongPassphrase({ code: "wrong-passphrase", message: "reworded" })).to.equal(true);
+    expect(isWrongPassphrase({ code: "backup-destination", message })).to.equal(true);
+    expect(isWrongPassphrase({ code: "backup-destination", message: "full" })).to.equal(false);
+    expect(isWrongPassphrase({ code: "bad-request", message })).to.equal(false);
   });
 
   it("carries a code in a link's close reason", () => {

@@ -42,6 +42,14 @@ const PATTERNS = {
   "went-forward": /^went forward to \d+$/,
   // The reason why a rollback left a service as it was.
   "stays-removed": /^it was removed(?:, and | by hand during )/,
+  // What the programs of 0.17.0 send. These go when the floor passes it.
+  "one-command": /^skein /,
+  "wrong-passphrase": /: on \S+, the passphrase does not open /,
+  "standby-unlisted": /^the node expects no snapshots of this volume from here$/,
+  "port-unserved": /^(\S+) is not served: /,
+  "member-dead": /^member is dead$/,
+  "manager-link-closed": /^manager link closed$/,
+  "raft-role": /^raft role$/,
 } as const;
 
 type StoredCode = keyof typeof PATTERNS;
@@ -98,6 +106,12 @@ export function readWarningPorts(warning: string): readonly number[] {
   if (closed !== undefined) return [...closed.matchAll(/:(\d+) /g)].map(([, port]) => Number(port));
   const [host = "", own, address, wanted] = readMessageValues(warning, "wrong-address");
   return ["0.0.0.0", "[::]", address].includes(host) ? [Number(wanted), Number(own)] : [];
+}
+
+/** A manager of 0.17.0 has one code for every destination that it cannot use. */
+export function isWrongPassphrase({ code, message }: CodedMessage): boolean {
+  const sent = code === "backup-destination" ? { message } : { code, message };
+  return hasMessageCode(sent, "wrong-passphrase");
 }
 
 /** A link closes with one text, so the code is a prefix of it. */

@@ -18,7 +18,7 @@ import {
   formatNumber,
   formatRoughAge,
 } from "./format.ts";
-import { type ListedProblem, listDashboardProblems } from "./problems.ts";
+import { isProblemOf, type ListedProblem, listDashboardProblems } from "./problems.ts";
 import { describeRequests, readRequests } from "./requests.ts";
 import type { DashboardRoute, NamedRoute } from "./route.ts";
 import { getServiceStatus } from "./service-status.ts";
@@ -58,6 +58,8 @@ export interface DashboardHeadline {
   readonly otherProblems?: number;
   /** The title contains a running clock. */
   readonly hasClock?: true;
+  /** The title without its time, which a screen reader would announce at every change. */
+  readonly spoken?: string;
 }
 
 /** How long a loss stays in the first line. */
@@ -131,6 +133,7 @@ const CONNECTING: DashboardHeadline = {
 function pastHeadline(past: PastClusterState, now: number): DashboardHeadline {
   return {
     title: `${formatRoughAge(now - past.at)} ago`,
+    spoken: "The cluster in the past",
     tone: "past",
     detail: "This is the cluster as it was. Gossip, traffic and the output of tasks stay live.",
     actions: [],
@@ -140,6 +143,7 @@ function pastHeadline(past: PastClusterState, now: number): DashboardHeadline {
 function disconnectedHeadline(ms: number): DashboardHeadline {
   return {
     title: `Last seen ${formatRoughAge(ms)} ago`,
+    spoken: "The dashboard server is not responding",
     tone: "loss",
     detail:
       "The dashboard server is not responding. The cluster does not depend on it. To start it, run",
@@ -155,6 +159,7 @@ function silenceHeadline(state: DashboardState, now: number): DashboardHeadline 
     seenAt === undefined || now - seenAt < SILENCE_MS ? "" : ` for ${formatAge(now - seenAt)}`;
   return {
     title: `No manager responds${since}`,
+    spoken: "No manager responds",
     tone: "loss",
     detail:
       voters === 0
@@ -182,6 +187,7 @@ function noLeaderHeadline(state: DashboardState, now: number): DashboardHeadline
   }
   return {
     title: `No leader for ${formatAge(now - leaderSince)}`,
+    spoken: "No leader",
     tone: "loss",
     detail:
       "The managers are electing one. No change is made until then; published ports keep working.",
@@ -201,16 +207,16 @@ function connectedManagers({ cluster, managers, nodes }: DashboardState): number
 }
 
 const HOW = {
-  killed: "died",
-  frozen: "froze",
-  cut: "was cut off",
-  lost: "was found down",
+  killed: { one: "died", several: "died" },
+  frozen: { one: "froze", several: "froze" },
+  cut: { one: "was cut off", several: "were cut off" },
+  lost: { one: "was found down", several: "were found down" },
 } as const;
 
 /** "manager-2 died" */
 export function describeNodeFailure({ nodes }: DashboardState, loss: NodeLoss): string {
   const names = loss.nodes.map((id) => findNodeName(nodes, id));
-  const how = names.length > 1 ? HOW[loss.how].replace("was ", "were ") : HOW[loss.how];
+  const how = HOW[loss.how][names.length > 1 ? "several" : "one"];
   return `${formatList(names)} ${how}`;
 }
 
@@ -219,13 +225,13 @@ function problemHeadline(
   problem: ListedProblem,
   now: number,
 ): DashboardHeadline {
-  const { title, text, severity, object, kind, subject } = problem;
+  const { title, text, severity, kind, subject } = problem;
   const { loss, nodes } = state;
   const isRecentLoss =
     kind === "node-down" &&
     loss !== null &&
     now - loss.at < RECENT_MS &&
-    loss.nodes.some((id) => object === `node ${findNodeName(nodes, id)}`);
+    loss.nodes.some((id) => isProblemOf(problem, "node", findNodeName(nodes, id)));
   return {
     title,
     tone: severity === "warning" ? "warning" : "loss",

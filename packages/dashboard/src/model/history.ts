@@ -3,6 +3,7 @@
  * own past roles and logs. The page therefore keeps snapshots of those while it is open.
  */
 import type { DashboardProblem, DashboardState, PastClusterState } from "../protocol.ts";
+import { isProblemOf } from "./problems.ts";
 import { TIMELINE_SPAN_MS } from "./timeline.ts";
 
 /** One that has only a time begins a period in which the page had no connection. */
@@ -64,7 +65,7 @@ function withProblems(
 ): DashboardState["services"] {
   if (problems.length === 0) return services;
   const rows = Object.entries(services).map(([name, service]) => {
-    const problem = problems.find(({ object }) => object === `service ${name}`)?.kind;
+    const problem = problems.find((each) => isProblemOf(each, "service", name))?.kind;
     return [name, problem === undefined ? service : { ...service, problem }];
   });
   return Object.fromEntries(rows);

@@ -104,8 +104,18 @@ export function listDashboardProblems(state: DashboardState): readonly ListedPro
   return [...wide, ...faults, ...reported.filter((problem) => !wide.includes(problem))];
 }
 
+/** A problem's `object` is a type, and then a space and a name if there are several of the type. */
+function parseObject(object: string): readonly (string | undefined)[] {
+  return object.split(/ (.*)/s);
+}
+
+export function isProblemOf({ object }: DashboardProblem, type: string, name: string): boolean {
+  const [ownType, ownName] = parseObject(object);
+  return ownType === type && ownName === name;
+}
+
 function addTitle(problem: DashboardProblem): ListedProblem {
-  const [screen, name = "The cluster"] = problem.object.split(/ (.*)/s);
+  const [screen, name = "The cluster"] = parseObject(problem.object);
   const title = (PROBLEM_TITLES[problem.kind ?? ""] ?? "* needs attention").replace(
     "*",
     () => name,

@@ -16,6 +16,7 @@ interface Props {
 export function HeadlineView({ compact = false, withActions = !compact }: Props) {
   const {
     title,
+    spoken = title,
     tone,
     detail,
     command,
@@ -58,7 +59,7 @@ export function HeadlineView({ compact = false, withActions = !compact }: Props)
         )}
       </div>
       <p class="spoken" role="status">
-        {title.replace(/ (for )?[\d.]+ s( ago)?$/, "")}
+        {spoken}
       </p>
     </header>
   );

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { RESOURCE_KINDS, type ResourceKind, type ResourceRow } from "../details.ts";
 import type { Figure } from "../model/figure.ts";
 import { formatRoughAge } from "../model/format.ts";
+import { isProblemOf } from "../model/problems.ts";
 import { getRouteTitle } from "../model/route.ts";
 import { compareByName } from "../model/tables.ts";
 import { formatBytes, NO_VALUE } from "../model/usage.ts";
@@ -148,7 +149,7 @@ function CertificateStatus({ id, at }: ResourceRow) {
   if (at === undefined) return <StatusBadge label="not available" tone="bad" />;
   const leftMs = at - shownTime.value;
   if (leftMs <= 0) return <StatusBadge label="expired" tone="bad" />;
-  const isDue = shownState.value?.cluster.problems.some(({ object }) => object === `secret ${id}`);
+  const isDue = shownState.value?.cluster.problems.some((each) => isProblemOf(each, "secret", id));
   return <StatusBadge label={`${formatRoughAge(leftMs)} left`} tone={isDue ? "bad" : "good"} />;
 }
 

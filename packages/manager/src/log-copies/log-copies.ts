@@ -160,6 +160,7 @@ function describeResult(
     createdAt,
     endedAt: status.at,
     ...(error !== undefined && { error }),
+    ...(status.errorCode !== undefined && { errorCode: status.errorCode }),
   };
 }
 

@@ -21,6 +21,7 @@ export const deletedTaskSchema = v.object({
     v.object({
       state: shortText,
       error: v.exactOptional(v.string()),
+      errorCode: v.exactOptional(v.string()),
       createdAt: count,
       endedAt: count,
     }),

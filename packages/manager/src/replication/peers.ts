@@ -7,7 +7,7 @@
 
 import { compareIds, type NodeId, nodeId, type RaftId, raftId } from "@skein/common/ids";
 import type { Clock, Timer } from "@skein/common/io/clock";
-import { LOG_EVENTS, type Log } from "@skein/common/io/log";
+import { type Log, type LogEvent } from "@skein/common/io/log";
 import type { Metrics } from "@skein/common/io/metrics";
 import type {
   Link,
@@ -406,8 +406,9 @@ export class RaftPeers {
     if (wasOpen) {
       peer.since = this.#options.clock.now();
       const { id, address } = peer;
-      const fields = { peer: id, address, reason: end.reason };
-      this.#options.log.write("warn", LOG_EVENTS.managerLinkClosed, fields);
+      const event: LogEvent = "manager-link-closed";
+      const fields = { event, peer: id, address, reason: end.reason };
+      this.#options.log.write("warn", "manager link closed", fields);
       this.#dial(peer);
       return;
     }

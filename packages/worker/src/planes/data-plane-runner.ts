@@ -433,10 +433,12 @@ class DataPlaneProcess extends DataPlaneRunner {
     child.unref();
     child.channel?.unref();
     let cause: string | undefined;
-    const onExit = (reason: unknown): void => {
+    const onExit = (reason: unknown, isPlanned = false): void => {
       this.#child = undefined;
       if (!this.#isReady) return this.#failed(`the proxy exited (${String(reason)})`);
-      if (this.#closed === undefined) this.#backOff(cause ?? String(reason));
+      if (this.#closed !== undefined) return;
+      if (cause !== undefined || !isPlanned) this.#reportExit(cause ?? String(reason));
+      this.#backOff();
     };
     // The only message on this channel says why the start failed.
     child.on("message", (reason) => {
@@ -445,16 +447,15 @@ class DataPlaneProcess extends DataPlaneRunner {
     });
     child.once("error", onExit);
     // Unlike "exit", "close" comes after the channel's last message.
-    child.once("close", (code, signal) => onExit(signal ?? `exit ${code}`));
+    child.once("close", (code, signal) => onExit(signal ?? `exit ${code}`, code === 0));
   }
 
   #reportExit(reason: string): void {
-    if (!this.#isStalled && reason !== "exit 0") this.#onRestart(reason);
+    if (!this.#isStalled) this.#onRestart(reason);
   }
 
   /** Without a pause, a process that ends at once would take a whole CPU. */
-  #backOff(reason: string): void {
-    this.#reportExit(reason);
+  #backOff(): void {
     this.#isBackingOff = true;
     setTimeout(() => {
       this.#isBackingOff = false;

@@ -21,8 +21,12 @@ export function describeSilentHelper(name: HelperName): MachineFault {
   };
 }
 
+const REPLACEMENT_EFFECTS: Partial<Record<HelperName, string>> = {
+  "data plane": ", which cut the connections through it",
+};
+
 function describeReplacedHelper(name: HelperName, cause: StallCause): MachineFault {
-  const effect = name === "data plane" ? ", which cut the connections through it" : "";
+  const effect = REPLACEMENT_EFFECTS[name] ?? "";
   return {
     check: STALL_CHECK,
     problem: `its ${name} ${CAUSES[cause]} and was replaced${effect}`,

@@ -18,6 +18,7 @@ interface EndedTask {
   readonly service: string;
   readonly state: string;
   readonly error?: string | undefined;
+  readonly errorCode?: string | undefined;
   readonly endedAt: number;
 }
 
@@ -69,9 +70,9 @@ export class ExitWatcher {
     return exits;
   }
 
-  #isNewExit({ id, error: message, endedAt }: EndedTask): boolean {
+  #isNewExit({ id, error: message, errorCode: code, endedAt }: EndedTask): boolean {
     if (this.#known.has(id) || endedAt < this.#since) return false;
-    return !this.#silenced.has(id) || hasMessageCode({ message }, "non-zero-exit");
+    return !this.#silenced.has(id) || hasMessageCode({ message, code }, "non-zero-exit");
   }
 
   /** A node without a leader restarts its tasks itself, so no manager learns of their crashes. */
@@ -81,8 +82,8 @@ export class ExitWatcher {
       const code = readExitCode(getNodeDirectory(this.#cluster.stateDir, node), id);
       if (!code || STOPPED_EXIT_CODES.includes(code)) continue;
 
-      const error = `task: non-zero exit (${code})`;
-      this.#unreported.set(id, { id, service, state: "failed", error, endedAt: Date.now() });
+      const exit = { error: `task: non-zero exit (${code})`, errorCode: "non-zero-exit" };
+      this.#unreported.set(id, { id, service, state: "failed", ...exit, endedAt: Date.now() });
     }
   }
 }
@@ -96,6 +97,7 @@ async function listEndedTasks(
     id: task.ID,
     state: task.Status.State,
     error: task.Status.Err,
+    errorCode: task.Status.ErrCode,
     endedAt: Date.parse(task.Status.Timestamp),
   }));
   const route = "GET /skein/v1/services/{id}/deleted-tasks";

@@ -5,7 +5,11 @@
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
+import {
+  type ClusterProblem,
+  type ManagerStatusResponse,
+  parseProblemObject,
+} from "@skein/common/api/status-response";
 import { findShortage } from "@skein/common/disk-policy";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { SHORTAGE_CHECKS } from "@skein/common/model/shortage-checks";
@@ -139,9 +143,9 @@ function isNotYetReported({ managers }: LocalManagers, problem: ClusterProblem):
   ];
   if (kinds.includes(problem.kind ?? "")) return true;
   if (hasMessageCode({ code: problem.kind, message: problem.problem }, "disk-full")) return true;
-  const [kind = "", name = ""] = problem.object.split(" ");
+  const { type, name } = parseProblemObject(problem.object);
   return (
-    kind !== "cluster" && !(kind === "node" && managers.some((manager) => manager.name === name))
+    type !== "cluster" && !(type === "node" && managers.some((manager) => manager.name === name))
   );
 }
 

@@ -3,7 +3,11 @@
  * caused it, or the loss of its address or of a node's directory.
  */
 
-import type { ClusterProblem, ManagerStatusResponse } from "@skein/common/api/status-response";
+import {
+  type ClusterProblem,
+  type ManagerStatusResponse,
+  parseProblemObject,
+} from "@skein/common/api/status-response";
 import { readPortMap } from "../../local/advertise.ts";
 import type { ClusterFile } from "../../local/cluster-file.ts";
 import { sendLauncherRequest } from "../../local/control.ts";
@@ -36,17 +40,28 @@ export async function applyLocalRemedies(
   const closed = map && (await explainClosedCluster(local, flags));
   const [problem, remedy = ""] = closed?.split("\n") ?? [];
   const address = problem ? [{ object: "this machine", problem, remedy }] : [];
+  return [...address, ...(await applyNodeRemedies(local, flags, reported, status))];
+}
 
+/** The same, without a lost address. */
+export async function applyNodeRemedies(
+  local: LocalCluster,
+  flags: GlobalFlags,
+  reported: readonly ClusterProblem[],
+  status: ManagerStatusResponse | undefined,
+): Promise<readonly ClusterProblem[]> {
   const lost = findLostNodeProblems(local, flags, status);
-  const isAboutLostNode = ({ object }: ClusterProblem): boolean =>
-    lost.some(({ subject }) => [`node ${subject}`, `manager ${subject}`].includes(object));
+  const isAboutLostNode = ({ object }: ClusterProblem): boolean => {
+    const { type, name } = parseProblemObject(object);
+    return ["node", "manager"].includes(type) && lost.some(({ subject }) => subject === name);
+  };
   const others = reported.filter((each) => !isAboutLostNode(each));
   const remedies = new Map([
     ...(others.length === 0 ? [] : await fetchExperimentRemedies(local.stateDir)),
     ...lost.map(({ subject }) => [subject, SEE_LOST_NODE] as const),
   ]);
 
-  return [...address, ...others.map((each) => replaceStarts(each, remedies)), ...lost];
+  return [...others.map((each) => replaceStarts(each, remedies)), ...lost];
 }
 
 /** Pairs the nodes of an experiment with the command that ends it. */

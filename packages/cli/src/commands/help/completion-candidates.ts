@@ -1,6 +1,6 @@
 /** Decides what can follow a partly typed command line. */
 import type { Argument, Command, Option } from "commander";
-import { findOption, getCommandPath } from "../shared/command.ts";
+import { findOption } from "../shared/command.ts";
 
 /** The kinds of objects whose names the cluster can list. */
 export type CompletableKind = "service" | "node" | "stack" | "network" | "secret" | "config";
@@ -75,7 +75,7 @@ export function findCompletion(program: Command, words: readonly string[]): Shel
   }
   const argument = argumentAt(position);
   // The argument of `secret create` is a new name.
-  if (argument === undefined || getCommandPath(command).endsWith(" create")) return none;
+  if (argument === undefined || command.name() === "create") return none;
   return { ...none, ...findValues(argument.name(), argument.argChoices) };
 }
 

@@ -15,7 +15,7 @@ export async function printExposure(
 ): Promise<void> {
   const hosts = expandListenAddress(file.launcher?.listen).filter(hasMachineAddress).join(", ");
   if (hosts !== "") print(`Published TCP ports also listen on ${hosts}.`);
-  for (const problem of (await fetchPortProblems(stateDir)) ?? []) printNotice(problem);
+  for (const { problem } of (await fetchPortProblems(stateDir)) ?? []) printNotice(problem);
 
   const map = readPortMap(stateDir, file);
   if (map === undefined) return;

@@ -1,6 +1,10 @@
 /** Words what `skein up` could not start, with the commands that repair it. */
 import type { Shortfall } from "../../local/nodes-ready.ts";
-import { applyLocalRemedies, type LocalCluster } from "../diagnose/local-remedies.ts";
+import {
+  applyLocalRemedies,
+  applyNodeRemedies,
+  type LocalCluster,
+} from "../diagnose/local-remedies.ts";
 import { formatProblem } from "../service/last-output.ts";
 import { formatClusterFlag, type GlobalFlags } from "../shared/target.ts";
 import { fetchLocalStatus } from "./joined-nodes.ts";
@@ -23,9 +27,9 @@ export async function describeShortfall(
 
   const status = await fetchLocalStatus(local.file);
   const reported = (status?.problems ?? []).filter(({ kind }) => KINDS.includes(kind));
-  const problems = (await applyLocalRemedies(local, flags, reported, status))
-    // The message of a cluster that is ready has the lost address.
-    .filter(({ object }) => error !== undefined || object !== "this machine");
+  // The message of a cluster that is ready has the lost address.
+  const applyRemedies = error === undefined ? applyNodeRemedies : applyLocalRemedies;
+  const problems = await applyRemedies(local, flags, reported, status);
 
   return [...problems, ...failed].flatMap(formatProblem);
 }

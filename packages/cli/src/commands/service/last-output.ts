@@ -4,7 +4,7 @@
  */
 
 import { LOG_MASKED_PARAMETER } from "@skein/common/api/log-frame";
-import type { ClusterProblem } from "@skein/common/api/status-response";
+import { type ClusterProblem, parseProblemObject } from "@skein/common/api/status-response";
 import { errorMessage } from "@skein/common/error-message";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
@@ -110,7 +110,7 @@ export async function printProblems(
   const errorLines = await Promise.all(
     problems.map(async (problem) => {
       if (!problem.failures) return "";
-      const service = problem.object.replace("service ", "");
+      const { name: service } = parseProblemObject(problem.object);
       const { lines, notice } = await fetchLastOutput(api, service, LOG_TAIL_TIMEOUT_MS);
       return pickErrorLine(lines) || notice;
     }),

@@ -6,6 +6,7 @@ import type { Rollout, SpecDigests, SpecRollout } from "@skein/common/api/rollou
 import type { ExplainResponse } from "@skein/common/api/skein-responses";
 import type { ClusterProblem } from "@skein/common/api/status-response";
 import { describeSchedule } from "@skein/common/cron-zone";
+import { hasMessageCode } from "@skein/common/model/message-codes";
 import type { ApiCallError, ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
 import { findFallbackHost } from "../../local/published-host.ts";
@@ -303,7 +304,7 @@ async function failWithOutput(
   const problem = code === "wrong-address" ? problems.find(({ isFinal }) => isFinal) : undefined;
   const own = problem === undefined ? text : formatPortProblem(problem);
   const failure = rollback && !isRestored ? `${rollback.reason}, and then ${own}` : own;
-  const remedy = problem?.remedy.startsWith("skein ") ? problem.remedy : undefined;
+  const remedy = problem && readCommand(problem);
   const isRetried = code === "crash-loop" || rollout.state === "blocked";
   const hasEnded = hasOutput || ENDED_TASKS.has(code);
   const cause = { task, isRetried, hasEnded, ...(update && { update }) };
@@ -313,6 +314,10 @@ async function failWithOutput(
   const more = lines.length === 0 ? "" : "; its last output is above";
   const reason = `Cannot run service ${name}: ${failure}${more}`;
   throw new ConvergeError(reason, suggestRemedy(failed), failed);
+}
+
+function readCommand({ remedy, isCommand }: ClusterProblem): string | undefined {
+  return (isCommand ?? hasMessageCode({ message: remedy }, "one-command")) ? remedy : undefined;
 }
 
 /** "web.1 listens on 0.0.0.0:4000, not on 3000: -p 8080:4000" */

@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MachineInfo } from "@skein/common/api/machine-info";
-import { errorMessage } from "@skein/common/error-message";
 import { BACKUP_SCHEDULE_OFF } from "@skein/common/model/backup-schedule";
+import { isWrongPassphrase } from "@skein/common/model/message-codes";
 import {
   OFFSITE_SCHEDULE_DEFAULT,
   OFFSITE_SECRET,
@@ -14,7 +14,6 @@ import {
   isRepositoryPassphrase,
   parseDestinationUrl,
 } from "@skein/common/model/offsite-destination";
-import { WRONG_PASSPHRASE } from "@skein/common/system/restic/restic-error";
 import type { ApiClient } from "../../api/client.ts";
 import { formatAge } from "../../output/age.ts";
 import { createProgressLine } from "../../output/progress.ts";
@@ -22,7 +21,7 @@ import { formatSize } from "../../output/text.ts";
 import { readTextFile } from "../../read-text.ts";
 import { fetchMachineReport } from "../../server/machines.ts";
 import { updateClusterLabels } from "../shared/cluster-labels.ts";
-import { callRoute, connectApi } from "../shared/requests.ts";
+import { callRoute, connectApi, findCallError } from "../shared/requests.ts";
 import {
   CommandError,
   type GlobalFlags,
@@ -133,7 +132,7 @@ async function storeDestination(
       },
     );
   } catch (error) {
-    if (others.length === 0 || !errorMessage(error).includes(WRONG_PASSPHRASE)) throw error;
+    if (others.length === 0 || !isWrongPassphrase(findCallError(error) ?? {})) throw error;
     await storeDestination(api, destination, others);
   }
 }

@@ -3,9 +3,10 @@ import { SHOWN_IMAGE_SUMMARY } from "./node-objects.ts";
 import { mapOf, show } from "./rule.ts";
 import { SHOWN_PORT } from "./swarm-objects.ts";
 
-const problem = show(
-  "kind subject severity object problem remedy nodesToStart survivor failures isFinal publish",
-);
+const problem = {
+  ...show("kind subject severity object problem remedy"),
+  ...show("isCommand nodesToStart survivor failures isFinal publish"),
+};
 const job = show("state completed total at next");
 const update = show("state message");
 const specRollout = {

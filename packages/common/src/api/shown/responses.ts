@@ -76,7 +76,9 @@ export const SHOWN_RESPONSES = {
   "GET /skein/v1/machines/{id}": report.SHOWN_MACHINE,
   "GET /skein/v1/explain/{name}": report.SHOWN_EXPLANATION,
   "GET /skein/v1/history/{id}": report.SHOWN_SERVICE_VERSION,
-  "GET /skein/v1/services/{id}/deleted-tasks": show("id name node state error createdAt endedAt"),
+  "GET /skein/v1/services/{id}/deleted-tasks": show(
+    "id name node state error errorCode createdAt endedAt",
+  ),
   "GET /skein/v1/logs": "unfiltered",
   "GET /skein/v1/timeline": show("at object id text"),
   "GET /skein/v1/at/{id}": {

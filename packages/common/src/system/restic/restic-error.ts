@@ -3,9 +3,6 @@ import * as v from "valibot";
 import type { RepositoryAccess } from "../../model/volume-job.ts";
 import { decodeJson } from "../../schema.ts";
 
-/** Clients look for these words in a manager's error. */
-export const WRONG_PASSPHRASE = "the passphrase does not open";
-
 type ResticErrorKind =
   | "not-installed"
   | "no-repository"
@@ -85,7 +82,8 @@ export function explainResticFailure(
 ): ResticError {
   let text = failure.errors.map(readErrorLine).join("\n");
   if (/wrong password or no key found/.test(text)) {
-    return new ResticError("wrong-password", `${WRONG_PASSPHRASE} ${url}`);
+    // The command line of 0.17.0 looks for these words in a manager's error.
+    return new ResticError("wrong-password", `the passphrase does not open ${url}`);
   }
   if (/unknown flag: --repository-version|unsupported repository version/.test(text)) {
     const remedy = "Install restic 0.14 or later, from https://restic.net or conda-forge.";

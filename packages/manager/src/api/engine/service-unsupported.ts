@@ -11,9 +11,9 @@ interface Unsupported {
   readonly feature: string;
   readonly reason: string;
   readonly isUsed: (spec: EngineServiceSpec) => boolean;
+  /** For a row that covers many features: names the one that was requested. */
+  readonly name?: (spec: EngineServiceSpec) => string | undefined;
 }
-
-const LOGS = "log drivers and options other than those of json-file, local, none and syslog";
 
 const TABLE: readonly Unsupported[] = [
   spec("plugin services", "plugins are not supported", (s) => s.TaskTemplate?.PluginSpec),
@@ -22,11 +22,14 @@ const TABLE: readonly Unsupported[] = [
     "a standalone container uses its node's own network",
     (s) => s.TaskTemplate?.NetworkAttachmentSpec,
   ),
-  spec(
-    LOGS,
-    "output is stored on the node and read with skein service logs (--log-driver, --log-opt)",
-    (s) => findUnsupportedLogOption(s.TaskTemplate),
-  ),
+  {
+    ...spec(
+      "log drivers and options other than those of json-file, local, none and syslog",
+      "output is stored on the node and read with skein service logs (--log-driver, --log-opt)",
+      (s) => findUnsupportedLogOption(s.TaskTemplate),
+    ),
+    name: (s) => findUnsupportedLogOption(s.TaskTemplate),
+  },
   container(
     "credential specs (--credential-spec)",
     "they exist only on Windows",
@@ -67,10 +70,7 @@ export const UNSUPPORTED_FEATURES: readonly string[] = TABLE.map(({ feature }) =
 export function findUnsupportedFeature(service: EngineServiceSpec): string | undefined {
   const row = TABLE.find((candidate) => candidate.isUsed(service));
   if (row === undefined) return undefined;
-  // This row covers many drivers and options, so name the one that was requested.
-  const feature =
-    row.feature === LOGS ? findUnsupportedLogOption(service.TaskTemplate) : row.feature;
-  return `${feature}: not supported yet, ${row.reason}`;
+  return `${row.name?.(service) ?? row.feature}: not supported yet, ${row.reason}`;
 }
 
 function unlessMode(profile: unknown, supported: readonly unknown[]): unknown {

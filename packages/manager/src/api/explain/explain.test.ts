@@ -179,6 +179,7 @@ describe("explain", () => {
         problem: "web.1 listens on 127.65.0.1:4000, not on 127.65.0.1:3000: use $PORT (and 2 more)",
         remedy: "skein service update --publish-rm 3000 --publish-add 8080:4000 web",
         isFinal: true,
+        isCommand: true,
         publish: "8080:4000",
       },
     ]);

@@ -68,11 +68,13 @@ export function explainDeployment(view: ClusterView, { spec }: Service): readonl
 }
 
 /** Within a stack's deployment, a command for one service would leave the versions mixed. */
-export function adaptRemedy(view: ClusterView, { spec }: Service, remedy: string): string {
-  if (!/skein service (update|rollback|rm) /.test(remedy)) return remedy;
+export function findStackRemedy(
+  view: ClusterView,
+  { spec }: Service,
+): Pick<ClusterProblem, "remedy" | "isCommand"> | undefined {
   const stack = findStack(view, spec.labels[STACK_LABEL] ?? "");
   const isChanged = stack?.release?.changes.some(({ name }) => name === spec.name);
-  return stack && isChanged ? formatRemedy(stack) : remedy;
+  return stack && isChanged ? { remedy: formatRemedy(stack), isCommand: false } : undefined;
 }
 
 /** A rollback without `--to` takes back what stayed, except what was kept as the safer version. */

@@ -37,12 +37,17 @@ import type { ClusterView } from "../../store/view.ts";
 import { formatFailureCount } from "../explain/task-problem.ts";
 import { describeHeldChange } from "../held-changes.ts";
 import { findVolumeProblem } from "../volumes/problems.ts";
-import { adaptRemedy } from "./deployment-problems.ts";
+import { findStackRemedy } from "./deployment-problems.ts";
 import { listNotableTasks } from "./notable-tasks.ts";
 import { findSlowStart } from "./slow-starts.ts";
 import { explainUnavailableNodes } from "./unavailable-nodes.ts";
 
-type Advice = Omit<ClusterProblem, "object" | "kind" | "subject" | "severity">;
+interface Advice extends Omit<ClusterProblem, "object" | "kind" | "subject" | "severity"> {
+  /** The remedy updates, rolls back or removes the service. */
+  readonly changesService?: true;
+  /** The remedy only shows why a task waits, because no better one is known. */
+  readonly isUnexplained?: true;
+}
 type Issue = Advice & { readonly kind: ProblemKind };
 
 export function findServiceProblems(
@@ -67,25 +72,18 @@ export function findServiceProblems(
     ...findUpdateIssue(view, service, now),
     ...mergeByRemedy(found).map((issue) => addFailingNode(view, service, issue)),
     ...findStartIssue(view, service, now),
-  ].map((issue) =>
-    issue.remedy === explainCommand(name) ? addUnavailableNodes(view, service, issue) : issue,
-  );
-  return issues.map(({ kind, ...advice }) => ({
+  ].map((issue) => (issue.isUnexplained ? addUnavailableNodes(view, service, issue) : issue));
+  return issues.map(({ kind, changesService, isUnexplained: _unexplained, ...advice }) => ({
     ...classifyProblem(service.job !== undefined && FAILURES.has(kind) ? "job-failed" : kind, name),
     object: `service ${name}`,
     ...advice,
-    remedy: kind === "update-waiting" ? advice.remedy : adaptRemedy(view, service, advice.remedy),
+    ...(changesService && findStackRemedy(view, service)),
   }));
 }
 
 const VOLUME = "volume-unavailable" as const;
 /** A job goes from one of these to another while it is retried. They are one problem. */
 const FAILURES: ReadonlySet<ProblemKind> = new Set(["crash-loop", "task-failed", "task-rejected"]);
-
-/** The remedy for a task that waits, if no better one is known. */
-function explainCommand(serviceName: string): string {
-  return `skein explain ${serviceName}`;
-}
 
 function addUnavailableNodes(view: ClusterView, service: Service, issue: Issue): Issue {
   const found = explainUnavailableNodes(view, service);
@@ -118,7 +116,8 @@ function findUpdateIssue(view: ClusterView, service: Service, now: StoreTime): r
   const { spec, updateStatus } = service;
   if (updateStatus?.state !== "paused" && updateStatus?.state !== "rollback_paused") return [];
   const remedy = `skein service rollback ${spec.name}, or update it again`;
-  return [{ kind: "update-failed", problem: describeUpdateStatus(view, updateStatus), remedy }];
+  const problem = describeUpdateStatus(view, updateStatus);
+  return [{ kind: "update-failed", problem, remedy, changesService: true }];
 }
 
 /** Two or more failures in a row are a crash loop, until a task has run for `RESTART_STABLE_MS`. */
@@ -156,13 +155,14 @@ function findTaskIssue(view: ClusterView, task: Task, service: Service): Issue |
       kind: "task-rejected",
       problem,
       remedy: `${update}, or skein service rm ${serviceName}`,
+      changesService: true,
     };
   }
   if (isTerminal(status.state)) {
     return { kind: "task-failed", problem, remedy: `skein logs ${serviceName}`, failures: 1 };
   }
   const kind = status.state === "running" ? "task-not-serving" : "task-pending";
-  return { kind, problem, remedy: explainCommand(serviceName) };
+  return { kind, problem, remedy: `skein explain ${serviceName}`, isUnexplained: true };
 }
 
 function describeWarning(view: ClusterView, service: Service, task: Task, problem: string): Advice {
@@ -198,7 +198,8 @@ function unusedPorts(task: Task, problem: string, domain?: ServiceDomain): Advic
     ...others.map((port) => `--publish-rm ${port}`),
   ].join(" ");
   const update = `skein service update ${flags} ${task.serviceName}`;
-  return { problem, remedy: `listen on port ${ports.join(" and ")}, or ${update}` };
+  const remedy = `listen on port ${ports.join(" and ")}, or ${update}`;
+  return { problem, remedy, changesService: true };
 }
 
 /** If the program listens on another port at a reachable address, suggests publishing that port. */
@@ -211,13 +212,17 @@ function suggestPort(task: Task, domain?: ServiceDomain): Omit<Advice, "problem"
     const where = domain?.otherTargets === undefined ? "$PORT" : "the port of each domain";
     return { remedy: `listen on $HOST and ${where}` };
   }
+  const update = (flags: string): Omit<Advice, "problem"> => ({
+    remedy: `skein service update ${flags} ${serviceName}`,
+    changesService: true,
+    isCommand: true,
+  });
   if (domain !== undefined && published === HTTPS_PORT) {
     const flag = formatDomainFlag(domain, (port) => (port === wanted ? own : port));
-    return { remedy: `skein service update ${flag} ${serviceName}` };
+    return update(flag);
   }
   const publish = `${formatHostPrefix(hostAddress)}${published}:${own}`;
-  const edit = `--publish-rm ${wanted} --publish-add ${publish}`;
-  return { remedy: `skein service update ${edit} ${serviceName}`, publish };
+  return { ...update(`--publish-rm ${wanted} --publish-add ${publish}`), publish };
 }
 
 /** A domain's port is set by `--domain`, not by `--publish`. `toPort` may remove a host. */

@@ -24,7 +24,9 @@ import { canMoveCopy, explainRefusedPromotion } from "./set-status/commands.ts";
 import { listSetRecoveries } from "./set-status/recovery.ts";
 import { describeOverlap, explainSeveralCopies, groupByVolume } from "./warnings.ts";
 
-type Advice = Pick<ClusterProblem, "problem" | "remedy">;
+interface Advice extends Pick<ClusterProblem, "problem" | "remedy"> {
+  readonly changesService?: true;
+}
 
 /** Reports a task that is separated from its volume's data. `wall` gives snapshots their ages. */
 export function findVolumeProblem(
@@ -108,10 +110,12 @@ function describeBindWait(view: ClusterView, task: Task, copy: VolumeCopy): Advi
 function describeFailover(view: ClusterView, task: Task, copy: VolumeCopy, node: string): Advice {
   const data = `volume ${copy.name} on ${getCopyNodeName(view, copy)}`;
   const back = `skein service update --constraint-add node.id==${copy.nodeId} ${task.serviceName}`;
-  const first = view.nodes.get(copy.nodeId) === undefined ? "" : `${back}, or `;
+  const canGoBack = view.nodes.get(copy.nodeId) !== undefined;
+  const first = canGoBack ? `${back}, or ` : "";
   return {
     problem: `${taskName(task)} runs on ${node} without its data: ${data}`,
     remedy: `${first}continue without that data: ${forgetCommand(view, copy)}`,
+    ...(canGoBack && { changesService: true }),
   };
 }
 

@@ -58,13 +58,18 @@ const CREATION_TTL_MS = 60_000;
 /** Clients hedge after a longer wait than this. */
 const ERASE_WAIT_MS = 1000;
 
+type Creation = Result<
+  Destination,
+  { readonly reason: string; readonly isWrongPassphrase: boolean }
+>;
+
 export class OffsiteAccess {
   readonly #deps: OffsiteAccessDeps;
   /** The repositories that are ready under `#planId`. */
   readonly #prepared = new Map<string, RepositoryAccess>();
   #planId: string | undefined;
   #verification: Verification | undefined;
-  readonly #creations = new Map<string, Promise<Result<Destination, string>>>();
+  readonly #creations = new Map<string, Promise<Creation>>();
   readonly #preparing = new Map<string, Promise<Result<RepositoryAccess, string>>>();
   readonly #listings = new Map<string, Promise<Result<History, string>>>();
   readonly #erasures = new Map<string, Promise<Result<void, string>>>();
@@ -172,10 +177,12 @@ export class OffsiteAccess {
    * Creates the cluster repository unless it exists, and proves that it can be written to. Calls
    * with one `id` share one attempt.
    */
-  create(id: string, destination: Destination): Promise<Result<Destination, string>> {
+  create(id: string, destination: Destination): Promise<Creation> {
+    let isWrongPassphrase = false;
     const open = async (restic: Restic): Promise<Destination> => {
       await maybeCreateRepository(restic, () => setAside(restic.url)).catch((error: unknown) => {
         if (!isResticError(error, "wrong-password")) throw error;
+        isWrongPassphrase = true;
         const remedy = "Give the passphrase of the backups there. A new one needs another path.";
         throw new Error(`${error.message}\n${remedy}`);
       });
@@ -185,10 +192,13 @@ export class OffsiteAccess {
     const known = this.#creations.get(id);
     if (known !== undefined) return known;
     if (this.#creations.size >= CREATIONS_MAX) {
-      return Promise.resolve(fail("too many destinations are being checked\nTry again later."));
+      const reason = "too many destinations are being checked\nTry again later.";
+      return Promise.resolve(fail({ reason, isWrongPassphrase }));
     }
     const access = locateRepository(destination, CLUSTER_REPOSITORY);
-    const created = this.#queues.create(() => withRestic(access, this.#options, open));
+    const created = this.#queues
+      .create(() => withRestic(access, this.#options, open))
+      .then((result) => (result.ok ? result : fail({ reason: result.error, isWrongPassphrase })));
     this.#creations.set(id, created);
     void created.then(() => setTimeout(() => this.#creations.delete(id), CREATION_TTL_MS).unref());
     return created;

@@ -17,7 +17,7 @@ const SHELLS = /^(ba|da|z|k)?sh$/;
 interface Missing {
   readonly what: string;
   /** A `file` is looked for in the working directory, a `program` in PATH. */
-  readonly kind: "directory" | "file" | "program" | "absolute path";
+  readonly kind: "directory" | "file" | "program" | "absolute-path";
 }
 
 /** Why a task is rejected, and the remedy. */
@@ -49,9 +49,9 @@ export async function findMissingProgramOrDir(spec: RunSpec): Promise<Rejection 
     directory: "no such directory; set another --workdir, or use --bundle",
     file: `no such file in ${directory}; check the name and --workdir, or use --bundle`,
     program: "no such program in PATH; check the name, install it, or use a constraint",
-    "absolute path": "no such file; check the path, install it, or use a constraint",
+    "absolute-path": "no such file; check the path, install it, or use a constraint",
   };
-  const errorCode = kind === "absolute path" ? "missing-file" : (`missing-${kind}` as const);
+  const errorCode = kind === "absolute-path" ? "missing-file" : (`missing-${kind}` as const);
   return { error: `${what} is not on ${nodeName}: ${details[kind]}`, errorCode };
 }
 
@@ -93,7 +93,7 @@ async function find({ argv, directory = "/", env }: RunSpec): Promise<Missing | 
 }
 
 function missingFile(path: string): Missing {
-  return { what: path, kind: path.startsWith("/") ? "absolute path" : "file" };
+  return { what: path, kind: path.startsWith("/") ? "absolute-path" : "file" };
 }
 
 async function isNowhere(name: string, folders: readonly string[]): Promise<boolean> {

@@ -21,7 +21,7 @@ export const STANDBY_FORMAT = 1;
 /** Patches that may wait while a backup reads the standby: four hours of the fastest schedule. */
 const STANDBY_PATCHES_MAX = 48;
 
-/** Released nodes know a `StandbyRefusal` only by these texts, so they must stay. */
+/** A node of 0.17.0 knows a refused link only by the text of `unlisted`. */
 export const REFUSALS = {
   unlisted: "the node expects no snapshots of this volume from here",
   sealed: "the volume has a new owner, or is about to get one",

@@ -18,10 +18,11 @@ import { getUpdateFloor, NODE_FREE_BYTES_MIN } from "@skein/common/disk-policy";
 import { errorMessage } from "@skein/common/error-message";
 import type { NodeId } from "@skein/common/ids";
 import type { Network } from "@skein/common/io/network";
+import { hasMessageCode, parseCloseReason } from "@skein/common/model/message-codes";
 import type { VolumeJobOf, VolumeJobResult } from "@skein/common/model/volume-job";
 import { measureDiskSpace } from "@skein/common/system/fs/disk-space";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
-import { dialLinkStream } from "@skein/common/system/link/link-duplex";
+import { dialLinkStream, LinkStreamError } from "@skein/common/system/link/link-duplex";
 import { INDEXES, sweepIndexes, type VolumeStore } from "../../engine/volumes/store.ts";
 import type { JobContext, VolumeWriters } from "../interfaces.ts";
 import { StandbyRefusal, TransferChannel } from "./channel.ts";
@@ -103,10 +104,16 @@ export async function sendPatch(
 }
 
 function toStandbyFailure(error: string, cause: unknown): VolumeJobResult {
-  // A released standby sends only the text, and so does a refused link.
+  return cause instanceof StandbyRefusal ? { error } : { error, isStandbyFault: true };
+}
+
+/** A standby that expects no snapshots from this node refuses the link. */
+function toDialError(error: unknown): unknown {
+  if (!(error instanceof LinkStreamError)) return error;
+  const closed = parseCloseReason(error.end.reason);
   const isRefusal =
-    cause instanceof StandbyRefusal || Object.values(REFUSALS).some((text) => error.includes(text));
-  return isRefusal ? { error } : { error, isStandbyFault: true };
+    hasMessageCode(closed, "link-rejected") || hasMessageCode(closed, "standby-unlisted");
+  return isRefusal ? new StandbyRefusal(closed.message) : error;
 }
 
 async function transfer(session: Session): Promise<VolumeJobResult> {
@@ -258,7 +265,8 @@ async function connect(
   for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, STANDBY_REDIAL_MS_MAX)) {
     try {
       return await dial(deps, job);
-    } catch (error) {
+    } catch (thrown) {
+      const error = toDialError(thrown);
       const cause = `cannot reach the standby at ${job.to.controlAddress}: ${errorMessage(error)}`;
       if (performance.now() > deadline) return toStandbyFailure(cause, error);
     }

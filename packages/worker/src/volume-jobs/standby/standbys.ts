@@ -2,6 +2,7 @@
 import type { Readable, Writable } from "node:stream";
 import { errorMessage } from "@skein/common/error-message";
 import type { LinkAcceptor } from "@skein/common/io/network";
+import { formatLinkRejection } from "@skein/common/model/message-codes";
 import type { VolumeJobOf } from "@skein/common/model/volume-job";
 import type { Snapshot } from "@skein/common/model/volume-set";
 import { isDiskFullError } from "@skein/common/system/fs/no-space";
@@ -55,7 +56,7 @@ export class NodeStandbys implements Standbys {
   readonly accept: LinkAcceptor = ({ nodeId }, query) => {
     const sender = { nodeId, standbyId: query.get("id") ?? "", epoch: Number(query.get("epoch")) };
     const { stream, receiver } = createLinkDuplex();
-    return this.receive(sender, stream, stream) ? receiver : REFUSALS.unlisted;
+    return this.receive(sender, stream, stream) ? receiver : formatLinkRejection(REFUSALS.unlisted);
   };
 
   /** Returns false if it refuses the sender. */

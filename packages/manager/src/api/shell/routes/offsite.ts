@@ -75,11 +75,9 @@ const configure = skeinHandler("use the destination", [], async (backend, reques
     return typedJson<"POST /skein/v1/backup/offsite">({ isStored: false }, 202);
   }
   if (checked.ok) return store(backend, request, checked.value);
-  return errorReply(
-    409,
-    "backup-destination",
-    `${CANNOT}: on ${backend.config.name}, ${checked.error}`,
-  );
+  const message = `${CANNOT}: on ${backend.config.name}, ${checked.error.reason}`;
+  if (checked.error.isWrongPassphrase) return errorReply(409, "wrong-passphrase", message);
+  return errorReply(409, "backup-destination", message);
 });
 
 async function store(

@@ -6,7 +6,11 @@ import { listSetServices } from "../../../leader/volumes/sets/members.ts";
 import * as plans from "../../../leader/volumes/sets/requests.ts";
 import type { SetContext } from "../../../leader/volumes/sets/rows.ts";
 import { explainUnpromotable } from "../../../leader/volumes/sets/standbys.ts";
-import { explainImmovable, explainOccupied } from "../../../leader/volumes/sets/targets.ts";
+import {
+  explainImmovable,
+  explainOccupied,
+  formatBarrierUpdate,
+} from "../../../leader/volumes/sets/targets.ts";
 import type { ClusterView } from "../../../store/view.ts";
 import { isCopyWanted, listCopies } from "../../../store/volumes/copies.ts";
 
@@ -56,9 +60,11 @@ export function offerPromotion(
     return undefined;
   if (explainOccupied(view, set, node, false)) return undefined;
 
-  const fix = explainUnpromotable(view, set, planned.error.target)?.split("\nRun: ")[1];
-  // An update would wait for the task, which needs the promotion.
-  return fix && `${fix.replace("service update", "$& --detach")} && ${command}`;
+  const barrier = explainUnpromotable(view, set, planned.error.target);
+  if (barrier === undefined) return undefined;
+  // A service's update would wait for the task, which needs the promotion.
+  const args = barrier.updates === "service" ? `--detach ${barrier.args}` : barrier.args;
+  return `${formatBarrierUpdate({ ...barrier, args })} && ${command}`;
 }
 
 /** Why a standby that has a snapshot is not offered. */

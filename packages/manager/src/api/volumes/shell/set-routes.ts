@@ -72,8 +72,7 @@ class SetQuery {
 
   refuse(status: Refusal["status"], reason: string): never {
     const code = { 400: "bad-request", 404: "volume-not-found", 409: "volume-refused" }[status];
-    const message = reason.startsWith("Cannot ") ? reason : `${this.#cannot}: ${reason}`;
-    throw new ApiException(status, code, message);
+    throw new ApiException(status, code, `${this.#cannot}: ${reason}`);
   }
 }
 

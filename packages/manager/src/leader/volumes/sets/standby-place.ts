@@ -4,15 +4,17 @@ import type { ClusterView } from "../../../store/view.ts";
 import { isSetLabeled } from "./coverage.ts";
 import { isPlaceReady } from "./rows.ts";
 import { explainUnpromotable, isSetSound, isStandbyMisplaced } from "./standbys.ts";
-import { admitsSetServices } from "./targets.ts";
+import { admitsSetServices, formatBarrierUpdate } from "./targets.ts";
 
 /** For a standby on another node, where the set's services may not run. */
 export function explainBarredStandby(
   view: ClusterView,
   set: VolumeSet,
 ): readonly [problem: string, remedy: string] | undefined {
-  const [cause, run] = explainUnpromotable(view, set)?.split("\nRun: ") ?? [];
-  if (cause === undefined || set.standby === undefined) return undefined;
+  const barrier = explainUnpromotable(view, set);
+  if (barrier === undefined || set.standby === undefined) return undefined;
+  const { cause } = barrier;
+  const run = formatBarrierUpdate(barrier);
   const add = "add a node that can run its tasks";
   if (!isStandbyMisplaced(view, set)) {
     return [`its standby cannot be promoted: ${cause}`, `${add}, or run: ${run}`];

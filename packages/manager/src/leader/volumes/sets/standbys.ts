@@ -38,7 +38,12 @@ import {
   toPlace,
 } from "./rows.ts";
 import { RANKS, rankStandbyCandidate } from "./standby-rank.ts";
-import { admitsSetServices, explainUnmetConstraint, listNodesByLoad } from "./targets.ts";
+import {
+  admitsSetServices,
+  type Barrier,
+  findConstraintBarrier,
+  listNodesByLoad,
+} from "./targets.ts";
 
 /** How long a standby's node may be down while no backup is due. A reboot must copy nothing. */
 export const STANDBY_DOWN_MS_MAX = 3_600_000;
@@ -191,7 +196,7 @@ export function explainUnpromotable(
   view: ClusterView,
   set: VolumeSet,
   place: Place | undefined = set.standby,
-): string | undefined {
+): Barrier | undefined {
   const node = place && view.nodes.get(place.nodeId);
   if (node === undefined || node.id === set.owner?.nodeId) return undefined;
   return explainBarred(view, set, node);
@@ -213,17 +218,21 @@ export function mayGetFiles(view: ClusterView, set: VolumeSet, standby: Standby)
 }
 
 /** A drain or a pause is temporary, so it does not count. */
-function explainBarred(view: ClusterView, set: VolumeSet, node: Node): string | undefined {
+function explainBarred(view: ClusterView, set: VolumeSet, node: Node): Barrier | undefined {
   const services = listSetServices(view, set);
   const isReserved = services.some(({ spec }) =>
     isExcludedByReservation(node, spec.task.constraints),
   );
   const name = nodeName(node);
   const unfit = services.find(({ spec }) => !mayHavePlatform(node, spec.task.platforms))?.spec.name;
-  const update = `skein service update --image IMAGE ${unfit}`;
-  if (unfit) return `the image lacks the platform of ${name}\nRun: ${update}`;
-  const reserved = `node ${name} is reserved\nRun: skein node update --availability active ${name}`;
-  return explainUnmetConstraint(services, node) ?? (isReserved ? reserved : undefined);
+  if (unfit) {
+    const cause = `the image lacks the platform of ${name}`;
+    return { cause, updates: "service", args: `--image IMAGE ${unfit}` };
+  }
+  const unmet = findConstraintBarrier(services, node);
+  if (unmet || !isReserved) return unmet;
+  const args = `--availability active ${name}`;
+  return { cause: `node ${name} is reserved`, updates: "node", args };
 }
 
 function placeStandby(context: ControllerContext, set: VolumeSet): SetStep {

@@ -40,15 +40,28 @@ export function explainImmovable(
   return `service ${name} does not stay with its volumes\nRun: ${remedy}`;
 }
 
-export function explainUnmetConstraint(
+/** Why a set's services may not run on a node, and the update that ends it. */
+export interface Barrier {
+  readonly cause: string;
+  readonly updates: "service" | "node";
+  /** The arguments of that update. */
+  readonly args: string;
+}
+
+export function formatBarrierUpdate({ updates, args }: Barrier): string {
+  return `skein ${updates} update ${args}`;
+}
+
+export function findConstraintBarrier(
   services: readonly Service[],
   node: Node,
-): string | undefined {
+): Barrier | undefined {
   for (const { spec } of services) {
     const unmet = findUnmetConstraint(spec.task.constraints, node);
     if (unmet === undefined) continue;
     const cause = `${nodeName(node)} does not meet the constraint ${unmet} of service ${spec.name}`;
-    return `node ${cause}\nRun: skein service update --constraint-rm '${unmet}' ${spec.name}`;
+    const args = `--constraint-rm '${unmet}' ${spec.name}`;
+    return { cause: `node ${cause}`, updates: "service", args };
   }
   return undefined;
 }
@@ -136,11 +149,9 @@ export function createTargetCheck(
   return (node) => {
     const fault = findNodeFault(view, toPlace(node));
     if (fault !== undefined || node.id === set.owner?.nodeId) return fault;
-    return (
-      explainUnmetConstraint(services, node) ??
-      explainOccupied(view, set, node, replaces) ??
-      explainNoRoom(node)
-    );
+    const barrier = findConstraintBarrier(services, node);
+    if (barrier) return `${barrier.cause}\nRun: ${formatBarrierUpdate(barrier)}`;
+    return explainOccupied(view, set, node, replaces) ?? explainNoRoom(node);
   };
 }
 
