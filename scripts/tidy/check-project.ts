@@ -1,5 +1,6 @@
 /** Applies every rule to the files of the checkout. */
 import { existsSync, readFileSync } from "node:fs";
+import type ts from "@typescript/typescript6";
 import { RELEASES } from "../reference/releases.ts";
 import { findFiles } from "../test/find-files.ts";
 import { checkConditions } from "./check-conditions.ts";
@@ -9,11 +10,13 @@ import { checkLayers, checkMap, checkTestMap, MAP_PAGE, TEST_MAP_PAGE } from "./
 import { checkPages } from "./check-pages.ts";
 import { checkPrivateApis } from "./check-private-apis.ts";
 import { checkHistory, checkLengths, checkSourceVersions } from "./check-prose.ts";
+import { checkSentences } from "./check-sentences.ts";
 import { checkLabels, checkNames } from "./check-tree.ts";
 import { checkWidths } from "./check-width.ts";
 import type { Finding } from "./finding.ts";
 import { type Import, listImports } from "./imports.ts";
-import { zoneOf } from "./zones.ts";
+import { SENTENCE_READERS } from "./sentence-readers.ts";
+import { isTestCode, zoneOf } from "./zones.ts";
 
 export interface ProjectReport {
   readonly findings: readonly Finding[];
@@ -30,8 +33,10 @@ export function checkProject(): ProjectReport {
   const frozenFiles = new Set(read(FROZEN_LIST).split("\n"));
   const findings: Finding[] = [];
   const graph = new Map<string, readonly Import[]>();
+  const productTrees: ts.SourceFile[] = [];
   for (const path of files.filter((file) => /\.tsx?$/.test(file))) {
     const source = parseSource(path, read(path));
+    if (path.startsWith("packages/") && !isTestCode(path)) productTrees.push(source);
     findings.push(...checkFile(source), ...checkConditions(source, frozenFiles));
     if (path.startsWith("packages/") && zoneOf(path) !== "test")
       findings.push(...checkPrivateApis(source));
@@ -59,6 +64,7 @@ export function checkProject(): ProjectReport {
     ...checkFrozen(graph, read(FROZEN_LIST)),
     ...checkNames(sources),
     ...checkLabels(sources),
+    ...checkSentences(productTrees, SENTENCE_READERS),
   );
   return { findings, graph };
 }
