@@ -325,6 +325,7 @@ const FULL: readonly Definition[] = [
       "test/images/attachable-overlays.test.ts",
       "test/images/bridges.test.ts",
       "test/integration/ingress-http2.test.ts",
+      "test/integration/node-probe.test.ts",
       "test/integration/preload-localhost.test.ts",
     ],
   },
