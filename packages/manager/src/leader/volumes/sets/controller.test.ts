@@ -177,9 +177,11 @@ describe("a standby's node", () => {
     expect(cluster.work().set().standby?.nodeId).to.equal("w3");
     expect(explainUnpromotable(cluster.view, cluster.set())).to.equal(undefined);
     setArchitecture("w3");
-    expect(explainUnpromotable(cluster.view, cluster.work().set())).to.equal(
-      "the image lacks the platform of w3\nRun: skein service update --image IMAGE db",
-    );
+    expect(explainUnpromotable(cluster.view, cluster.work().set())).to.deep.equal({
+      cause: "the image lacks the platform of w3",
+      updates: "service",
+      args: "--image IMAGE db",
+    });
   });
 
   it("is the owner while it is alone, until a new node has a snapshot", () => {

@@ -191,7 +191,7 @@ function rankStandbyNode(
   });
 }
 
-/** Why a promotion would be refused, with the remedy on a second line. */
+/** Why a promotion would be refused, and the update that would allow it. */
 export function explainUnpromotable(
   view: ClusterView,
   set: VolumeSet,
