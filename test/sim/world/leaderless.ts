@@ -29,7 +29,11 @@ export function tryLostMajority(world: World): void {
   // The tasks of a drained node count as withdrawn.
   const isActive = ({ config }: SimNode): boolean =>
     view.nodes.get(config.nodeId)?.spec.availability === "active";
-  const all = running.filter(({ node, task }) => isActive(node) && mayRestartLocally(task));
+  const allowed = running.filter(({ node, task }) => isActive(node) && mayRestartLocally(task));
+  // The routes lack a blue-green standby, so its node starts it only on a manager's word.
+  const isStandby = ({ serviceId, taskIndex }: Task): boolean =>
+    (view.services.get(serviceId)?.traffic?.taskIndex ?? taskIndex) !== taskIndex;
+  const all = allowed.filter(({ task }) => !isStandby(task));
   const runs = ({ node, task }: (typeof all)[number]): boolean =>
     node.machine.processes.get(task.id)?.state === "running";
   const lost = new Set<SimNode>();
@@ -44,7 +48,7 @@ export function tryLostMajority(world: World): void {
   const rebooted = random.pick(all).node;
   reboot(world, rebooted, random);
   world.until("a reboot is repaired", RESTART_MS, () => all.every(runs));
-  const waiting = running.filter((one) => one.node === rebooted && !all.includes(one));
+  const waiting = running.filter((one) => one.node === rebooted && !allowed.includes(one));
   assert(!waiting.some(runs), () => `${rebooted.name} started a task that must wait for a leader`);
 
   const kept = all.filter((one) => one !== early);
