@@ -70,7 +70,7 @@ export const RESTRICTIONS: Readonly<Record<string, Restriction>> = {
 };
 
 /** What a client asks for. `lines` and `headers` hold the same fields. */
-export interface Wish {
+export interface WantedRequest {
   readonly path: string;
   readonly lines: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -79,7 +79,9 @@ export interface Wish {
 
 export interface Way {
   /** Bytes to send, or the headers of a request in HTTP/2. */
-  readonly send: (wish: Wish) => { readonly text: string } | { readonly headers: object };
+  readonly send: (
+    wanted: WantedRequest,
+  ) => { readonly text: string } | { readonly headers: object };
   /** The service's port that it needs, if not the plain one. */
   readonly port?: "tls" | "proxy";
   /**
@@ -92,22 +94,23 @@ export interface Way {
 const offer = (protocol: string): string => `Connection: upgrade\r\nUpgrade: ${protocol}\r\n`;
 const head = (start: string, lines: string): string =>
   `${start} HTTP/1.1\r\nHost: a\r\n${lines}\r\n`;
-const get = ({ path, lines }: Wish): string => head(`GET ${path}`, `${lines}Connection: close\r\n`);
-const sendHttp1: Way["send"] = (wish) => ({ text: get(wish) });
+const get = ({ path, lines }: WantedRequest): string =>
+  head(`GET ${path}`, `${lines}Connection: close\r\n`);
+const sendHttp1: Way["send"] = (wanted) => ({ text: get(wanted) });
 const sendHttp2: Way["send"] = ({ path, headers }) => ({ headers: { ":path": path, ...headers } });
 const GRPC = { ":method": "POST", "content-type": "application/grpc" };
 
 /** Asks for an open path first, with these lines. */
 function sendAfter(lines: string): Way["send"] {
-  return (wish) => ({ text: head("GET /", wish.lines + lines) + get(wish) });
+  return (wanted) => ({ text: head("GET /", wanted.lines + lines) + get(wanted) });
 }
 
 /** Sends the request as the body of one for an open path. */
 function sendInside(method: string, lines: string): Way["send"] {
-  return (wish) => {
-    const body = get(wish);
-    const outer = head(`${method} /`, `${wish.lines}${lines}Content-Length: ${body.length}\r\n`);
-    return { text: outer + body + get({ ...wish, path: "/" }) };
+  return (wanted) => {
+    const body = get(wanted);
+    const outer = head(`${method} /`, `${wanted.lines}${lines}Content-Length: ${body.length}\r\n`);
+    return { text: outer + body + get({ ...wanted, path: "/" }) };
   };
 }
 
@@ -120,21 +123,21 @@ export const WAYS: Readonly<Record<string, Way>> = {
   },
   "a pipelined request": { send: sendAfter("") },
   "a PROXY header": {
-    send: (wish) => ({ text: `PROXY TCP4 ${wish.office} 192.0.2.1 1 2\r\n${get(wish)}` }),
+    send: (wanted) => ({ text: `PROXY TCP4 ${wanted.office} 192.0.2.1 1 2\r\n${get(wanted)}` }),
     port: "proxy",
   },
   "HTTP/2": { send: sendHttp2, port: "tls" },
   gRPC: {
-    send: (wish) => sendHttp2({ ...wish, headers: { ...wish.headers, ...GRPC } }),
+    send: (wanted) => sendHttp2({ ...wanted, headers: { ...wanted.headers, ...GRPC } }),
     port: "tls",
   },
   "cleartext HTTP/2": { send: sendHttp2, kind: "unread" },
   "plain TCP": { send: ({ path }) => ({ text: `\0${path}` }), kind: "unread" },
   "a WebSocket": {
-    send: (wish) => {
-      const opening = head(`GET ${wish.path}`, wish.lines + offer("websocket"));
+    send: (wanted) => {
+      const opening = head(`GET ${wanted.path}`, wanted.lines + offer("websocket"));
       // After a refusal, the second request ends the connection.
-      return { text: opening + get({ ...wish, path: "/" }) };
+      return { text: opening + get({ ...wanted, path: "/" }) };
     },
   },
   "an upgrade to h2c": { send: sendAfter(offer("h2c")) },

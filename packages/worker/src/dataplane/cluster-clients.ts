@@ -24,7 +24,7 @@ export interface ContainerSources {
   readonly sharesNodeAddress: boolean;
 }
 
-/** A client that is a container of this node, or cannot be told from one. */
+/** A client that is a container of this node, or that looks the same as one. */
 export interface ContainerClient {
   /** The node's address that it has dialled. Undefined if it came through a proxy. */
   readonly dialled: string | undefined;

@@ -47,7 +47,7 @@ export interface PendingConnection {
   /** Earlier attempts that are still in progress. */
   slow: Map<number, TaskId> | undefined;
   waits: boolean;
-  /** The shell has been told that the request waits. */
+  /** The effect `hold` has been emitted for the request. */
   isHeld: boolean;
 }
 

@@ -45,7 +45,7 @@ export interface BackendRequester {
   findAwaitedService?(since: number): string | undefined;
   /** An allow list has changed. Only for a requester that is no `IngressClient` itself. */
   endIfRefused?(): void;
-  /** The request gets no task at once. It may be told more than once. */
+  /** The request gets no task at once. This may be called more than once. */
   hold?(): void;
   connect(connect: ConnectEffect): void;
   abort(attempt: number): void;
