@@ -11,6 +11,12 @@ export const STEADY_SAMPLES = 5;
 export interface Sample {
   readonly startedAt: number;
   readonly isWrite?: boolean;
+  /** The ID that a write stores. */
+  readonly id?: string | undefined;
+  /** The replica that it went to, such as `web.1`. Undefined for the balanced URL. */
+  replica?: string | undefined;
+  /** A fault had hit that replica, so a failure is expected and is no outage. */
+  isCutOff?: boolean;
   endedAt?: number;
   error?: string | undefined;
 }
