@@ -1,6 +1,7 @@
 /** `skein chaos` as a call of the library. */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { isProgressLine } from "../commands/chaos/output/progress-line.ts";
 import { resolveSocketDirectory } from "../local/state-directory.ts";
 import type { ClusterCommandRunner } from "./cluster-command.ts";
 import { serveDataFunctions } from "./data-server.ts";
@@ -32,6 +33,7 @@ function listChaosFlags(options: ChaosOptions): readonly string[] {
   const flags = [skip].flat().map((fault) => `--skip=${fault}`);
   if (allowCrashes) flags.push("--allow-crashes");
   if (check !== undefined) flags.push(`--check=${check}`);
+  if (options.junit !== undefined) flags.push(`--junit=${options.junit}`);
   if (maxOutageMs !== undefined) flags.push(`--max-outage=${maxOutageMs}ms`);
   if (only !== undefined) flags.push(`--only=${only}`);
   if (randomMs !== undefined) flags.push(`--random=${randomMs}ms`);
@@ -45,8 +47,14 @@ async function fetchReport(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<ChaosReport> {
-  const { code, out, err } = await command.attempt(args, { env });
-  if (out === "") throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err}`);
+  const onErrorLine = (line: string): void => {
+    if (isProgressLine(line)) process.stderr.write(`${line}\n`);
+  };
+  const { code, out, err } = await command.attempt(args, { env, onErrorLine });
+  if (out === "") {
+    const lines = err.split("\n").filter((line) => !isProgressLine(line));
+    throw new Error(`skein ${args.join(" ")}: exit ${code}: ${lines.join("\n")}`);
+  }
 
   const report: ChaosReport = JSON.parse(out);
   for (const warning of report.warnings) process.emitWarning(warning);

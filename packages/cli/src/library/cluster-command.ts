@@ -1,6 +1,7 @@
 /** Runs `skein` commands against a temporary cluster, which never outlives this process. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { createInterface } from "node:readline";
 
 /** The most output that `skein()` collects from one command. */
 const LIBRARY_OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
@@ -15,6 +16,8 @@ export interface CommandRunOptions {
   readonly cwd?: string;
   /** Added to the variables of this process. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Gets each line of the error output at once. */
+  readonly onErrorLine?: (line: string) => void;
 }
 
 export class ClusterCommandRunner {
@@ -36,7 +39,10 @@ export class ClusterCommandRunner {
     throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err || out}`);
   }
 
-  attempt(args: readonly string[], { cwd, env }: CommandRunOptions = {}): Promise<CommandOutput> {
+  attempt(
+    args: readonly string[],
+    { cwd, env, onErrorLine }: CommandRunOptions = {},
+  ): Promise<CommandOutput> {
     this.#watchdog ??= this.#startWatchdog();
     const [program = "", ...rest] = [...this.#argv, ...args];
     const options = { cwd, env: { ...process.env, ...env }, maxBuffer: LIBRARY_OUTPUT_BYTES_MAX };
@@ -49,6 +55,7 @@ export class ClusterCommandRunner {
       });
       this.#running.add(child);
       child.stdin?.end();
+      if (onErrorLine && child.stderr) createInterface(child.stderr).on("line", onErrorLine);
     });
   }
 

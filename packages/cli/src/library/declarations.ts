@@ -146,6 +146,8 @@ export interface ChaosOptions {
   readonly write?: (id: string) => unknown;
   /** Returns all stored IDs, as text or as an array of IDs or of rows that contain them. */
   readonly list?: () => StoredIds | Promise<StoredIds>;
+  /** Writes a JUnit XML report to this file. */
+  readonly junit?: string;
   readonly maxOutageMs?: number;
   /** One fault, such as `cut-node` or `cut-node:web`. */
   readonly only?: string;

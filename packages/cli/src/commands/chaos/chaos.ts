@@ -1,14 +1,13 @@
 /** `skein chaos`: injects one fault after another into an app, and reports what it survives. */
 import { randomInt } from "node:crypto";
 import type { ApiService } from "@skein/common/api/objects";
-import { errorMessage } from "@skein/common/error-message";
 import { listDependencies } from "../local/dependencies.ts";
 import { loadCluster } from "../local/target-cluster.ts";
 import { findUnaffectedServices } from "../local/unaffected.ts";
 import type { SkeinCommand } from "../shared/command.ts";
 import { collectValues, parseCountFlag, parseDurationFlag } from "../shared/flag-parsers.ts";
 import { callRoute, connectApi, getServiceName } from "../shared/requests.ts";
-import { CommandError, orFail, printNotice } from "../shared/target.ts";
+import { CommandError, orFail } from "../shared/target.ts";
 import { expandStack } from "../shared/tasks.ts";
 import { createDataClient } from "./data-client.ts";
 import { ExitWatcher } from "./exits.ts";
@@ -36,6 +35,7 @@ export function addChaosCommand(program: SkeinCommand): void {
     .option("--check <command>", "Repeat this shell command instead of sending requests")
     .option("--write <command>", "Store $SKEIN_ID with this command, and fail if one is lost")
     .option("--list <command>", "Print the stored IDs with this command")
+    .option("--junit <file>", "Write a JUnit XML report to this file")
     .option("--max-outage <duration>", "Fail if an outage lasts longer", parseDurationFlag)
     .option("--only <fault>", "Inject only this fault, such as cut-node or cut-node:web")
     .option("--skip <fault>", "Leave out this fault, such as cut-link (repeatable)", collectValues)
@@ -49,19 +49,29 @@ export function addChaosCommand(program: SkeinCommand): void {
       "skein chaos shop --random 2m",
     )
     .run((name: string, flags: ChaosFlags) =>
-      runInterruptibly(async (signal) => chaos(await prepareRun(name, flags, signal))),
+      runInterruptibly((signal) => {
+        const printer = new RunPrinter(name, flags, signal);
+        return printer.follow(async () =>
+          chaos(await prepareRun(name, flags, signal, printer), printer),
+        );
+      }),
     );
 }
 
 /** Fails unless the app works without a fault. */
-async function prepareRun(name: string, given: ChaosFlags, signal: AbortSignal): Promise<ChaosRun> {
+async function prepareRun(
+  name: string,
+  given: ChaosFlags,
+  signal: AbortSignal,
+  { progress, warn }: RunPrinter,
+): Promise<ChaosRun> {
   const what = `test ${name}`;
   const error = findFlagError(given);
   if (error) throw new CommandError(`Cannot ${what}: ${error}`);
   const flags = given.random === undefined ? given : { seed: randomInt(SEED_MAX), ...given };
 
   const { stateDir } = loadCluster(flags, what);
-  const cluster = { api: await connectApi(flags, what), stateDir, what, signal, faultLog: [] };
+  const cluster = { api: await connectApi(flags, what), stateDir, what, signal, progress };
   const found = await fetchServices(cluster, name);
   const tested = found.filter(({ Spec }) => !isJobSpec(Spec));
   const services = tested.map(getServiceName);
@@ -75,19 +85,18 @@ async function prepareRun(name: string, given: ChaosFlags, signal: AbortSignal):
   const ports = sendsVisits
     ? await findPages(cluster, tested, await fetchChaosView(cluster))
     : undefined;
-  const probe = { pages: ports?.pages ?? [], check, ledger: client && new WriteLedger(client) };
+  const probe = {
+    pages: ports?.pages ?? [],
+    check,
+    ledger: client && new WriteLedger(client),
+    progress,
+  };
   const tolerance = { outageMsMax: flags.maxOutage, allowsCrashes: flags.allowCrashes === true };
   const app = { ...cluster, services, probe, timeoutMs, exits, tolerance };
-
-  const warnings: string[] = [];
-  const warn = (warning: string): void => {
-    warnings.push(warning);
-    printNotice(`Warning: ${warning}`);
-  };
-  return { ...app, name, flags, found, ports, warn, warnings, slowMs: await measureBaseline(app) };
+  return { ...app, name, flags, found, ports, warn, slowMs: await measureBaseline(app) };
 }
 
-async function chaos(run: ChaosRun): Promise<void> {
+async function chaos(run: ChaosRun, printer: RunPrinter): Promise<void> {
   const { flags, services } = run;
   const { tasks } = await fetchChaosView(run);
   const readLinks = () => listDependencies(run.stateDir, loadCluster(flags, run.what).file);
@@ -98,14 +107,8 @@ async function chaos(run: ChaosRun): Promise<void> {
   const rounds = random === undefined ? listSingleRounds(faults) : drawRounds(faults, seed, random);
   const unaffected = await warnOfUnaffected(run, faults);
 
-  const printer = new RunPrinter(run, faults);
-  printer.printStart();
-  const steps = await runRounds(run, rounds, (step, repeat) =>
-    printer.printStep(step, repeat),
-  ).catch(async (error) => {
-    if (!run.signal.aborted) await printer.keepEvidence([errorMessage(error)]);
-    throw error;
-  });
+  printer.printStart(run, faults);
+  const steps = await runRounds(run, rounds, (step, repeat) => printer.printStep(step, repeat));
 
   const uncut = listUncutLinks(links, await readLinks());
   const { found, ports, tolerance } = run;

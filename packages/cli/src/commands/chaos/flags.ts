@@ -10,6 +10,7 @@ const RANDOM_MS_MAX = 4 * 3_600_000;
 export interface ChaosFlags extends GlobalFlags {
   readonly allowCrashes?: boolean;
   readonly check?: string;
+  readonly junit?: string;
   readonly list?: string;
   readonly maxOutage?: number;
   readonly only?: string;

@@ -11,6 +11,8 @@ export const STEADY_SAMPLES = 5;
 export interface Sample {
   readonly startedAt: number;
   readonly isWrite?: boolean;
+  /** The page that a visit requests. */
+  readonly url?: string | undefined;
   /** The ID that a write stores. */
   readonly id?: string | undefined;
   /** The replica that it went to, such as `web.1`. Undefined for the balanced URL. */

@@ -1,19 +1,12 @@
 /** Injects the faults of one round, each at its time and on top of those before it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fail, type Result } from "@skein/common/result";
-import type { InjectedFault } from "../evidence/save.ts";
 import { CommandError } from "../shared/target.ts";
 import type { ExitWatcher } from "./exits.ts";
 import { findTaskProcess, withFault } from "./inject.ts";
 import type { Overlap } from "./outcome.ts";
-import {
-  type ChaosView,
-  type Fault,
-  formatFault,
-  type Hazard,
-  type PlannedFault,
-  planFault,
-} from "./plan.ts";
+import type { RunProgress } from "./output/progress.ts";
+import { type ChaosView, type Fault, type Hazard, type PlannedFault, planFault } from "./plan.ts";
 import type { Round } from "./schedule.ts";
 import { type ChaosCluster, fetchChaosView } from "./view.ts";
 
@@ -25,8 +18,7 @@ export interface PlannedRound extends Round {
 
 export interface FaultTarget extends ChaosCluster {
   readonly exits: ExitWatcher;
-  /** For the evidence of a failed run. */
-  readonly faultLog: InjectedFault[];
+  readonly progress: RunProgress;
 }
 
 /** The faults last until the round's end, and then as long as `observe` runs. */
@@ -50,7 +42,7 @@ export async function injectRound<T>(
       active.push(fault);
       return app.exits.watch(fault, injectNext);
     };
-    app.faultLog.push({ at: Date.now(), text: `${formatFault(fault)} ${fault.target}` });
+    app.progress.beginFault(fault);
     return withFault(app, fault, hold, active);
   };
   const injectNext = async (): Promise<T> => {
@@ -65,7 +57,7 @@ export async function injectRound<T>(
     return planned.ok ? inject(planned.value) : injectNext();
   };
   const observed = await inject(round.fault);
-  app.faultLog.push({ at: Date.now(), text: "all faults have ended" });
+  app.progress.endFaults();
   return [observed, overlaps];
 }
 

@@ -29,7 +29,6 @@ export interface ChaosRun extends ChaosApp {
   readonly found: readonly ApiService[];
   readonly ports: AppPorts | undefined;
   readonly slowMs: number;
-  readonly warnings: readonly string[];
   readonly warn: (warning: string) => void;
 }
 
@@ -73,10 +72,11 @@ export async function runRounds(
 
   try {
     let elapsedMs = 0;
-    for (const round of rounds) {
+    for (const [at, round] of rounds.entries()) {
       // The fixed list shows what is left untested. A random schedule may be hours long.
       if (round.endMs !== undefined && steps.findLast(isTrial)?.isRecovered === false) break;
       elapsedMs += round.endMs ?? 0;
+      run.progress.beginRound(at + 1, rounds.length);
       for await (const step of runRound(run, round, steps, showNewSteps)) {
         steps.push(step);
         repeats.push(formatRepeat(run, step.fault, elapsedMs));

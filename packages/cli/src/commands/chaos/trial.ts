@@ -41,6 +41,7 @@ export async function measureBaseline(app: ChaosApp): Promise<number> {
     if (reason !== undefined) throw createBaselineError(app.what, reason);
   };
 
+  app.progress.enter("baseline");
   const slowMs = await withProbe(app.probe, async (samples) => {
     const since = performance.now();
     const isDone = (): boolean => {
@@ -68,6 +69,7 @@ function findMedianMs(samples: readonly Sample[]): number {
 async function compareAfter(app: ChaosApp, isRecovered: boolean): Promise<WriteCheck | undefined> {
   const { ledger } = app.probe;
   if (!isRecovered) return ledger?.skipComparison("the app has not recovered");
+  if (ledger) app.progress.enter("comparison");
   return ledger?.compare(app.timeoutMs, app.signal);
 }
 
@@ -115,6 +117,7 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
 /** Keeps using the app, and adds to the trial what goes wrong a moment after the recovery. */
 export async function watchAftermath(app: ChaosApp, trial: Trial): Promise<Trial> {
   const earlier = trial.traffic.samples.filter(({ endedAt }) => endedAt !== undefined);
+  app.progress.enter("aftermath");
   const observed = await withProbe(app.probe, async (samples) => {
     const since = performance.now();
     const readTraffic = () => ({

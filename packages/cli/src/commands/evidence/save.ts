@@ -77,6 +77,17 @@ export async function saveEvidence(request: EvidenceRequest): Promise<Result<str
   }
 }
 
+/** Returns the mask of E2, for a text that is stored elsewhere. */
+export async function readEvidenceMask(stateDir: string): Promise<TextMask> {
+  const file = readClusterFile(stateDir);
+  const tasks = await readAllTasks(stateDir, file.ok ? file.value.nodes : []);
+  return createTextMask((await readConfidentialTexts(tasks)).texts);
+}
+
+async function readAllTasks(stateDir: string, nodes: ClusterFile["nodes"]) {
+  return (await Promise.all(nodes.map((node) => readStoredTasks(stateDir, node)))).flat();
+}
+
 export function describeEvidence(saved: Result<string, string>): string {
   if (saved.ok) return `Logs, timeline and faults: ${saved.value}`;
   return `The logs could not be saved: ${saved.error}`;
@@ -85,8 +96,7 @@ export function describeEvidence(saved: Result<string, string>): string {
 async function fillDirectory(path: string, request: EvidenceRequest, file: ClusterFile) {
   const { stateDir, reason, faults } = request;
   const signal = AbortSignal.timeout(EVIDENCE_TIMEOUT_MS);
-  const stored = await Promise.all(file.nodes.map((node) => readStoredTasks(stateDir, node)));
-  const tasks = stored.flat();
+  const tasks = await readAllTasks(stateDir, file.nodes);
   const { texts, unmaskable } = await readConfidentialTexts(tasks);
   const directory = new EvidenceDirectory(path, createTextMask(texts), signal);
   directory.writeBytes(".gitignore", "*\n"); // E3
