@@ -1,11 +1,11 @@
 /**
  * `npm test`, `npm run test:full` and `npm run test:long`: runs a tier, prints the wall and CPU
- * time of each file and every failure once more, and ends with `N passed, N failed`.
+ * time of each job, the ten slowest jobs and every failure, and ends with `N passed, N failed`.
  *
- *   NAME…         only these suites or test files, from any tier
+ *   NAME…         only these suites, shards of the long tier or test files
  *   --shard K/N   only the Kth of N parts that take about equally long
  *
- * A run of the whole long tier continues where an interrupted run of the same commit stopped.
+ * A run of the long tier continues where the same command was interrupted on the same commit.
  * With SKEIN_TEST_STRICT=1, a skip that `scripts/test/skips.ts` does not list is a failure.
  * With SKEIN_TEST_STRICT_RETRIES=1, so is a test that passes only when it is run again.
  */
@@ -19,7 +19,7 @@ import { listJobs } from "./test/jobs.ts";
 import {
   findCleanCommit,
   formatRunKey,
-  JOURNAL_FILE,
+  getJournalFile,
   Journal,
   NO_PROGRESS,
 } from "./test/journal.ts";
@@ -38,10 +38,10 @@ const { tier, names, shard } = parsed;
 const selection = selectSuites(SUITES, tier, names);
 if ("error" in selection) exitWithUsageError(selection.error);
 
-const isWholeLongTier = tier === "long" && names.length === 0 && shard.count === 1;
-const commit = isWholeLongTier ? findCleanCommit() : undefined;
+const commit = tier === "long" ? findCleanCommit() : undefined;
+const journalFile = getJournalFile(process.argv.slice(2));
 const journal =
-  commit === undefined ? undefined : new Journal(JOURNAL_FILE, formatRunKey(commit, process.env));
+  commit === undefined ? undefined : new Journal(journalFile, formatRunKey(commit, process.env));
 const earlier = journal?.earlier ?? NO_PROGRESS;
 const ended = new Set(earlier.outcomes.map(({ job }) => job.name));
 
@@ -52,8 +52,8 @@ if (ended.size > 0) {
   console.log(
     `Continuing the run of ${commit}: ${ended.size} jobs have ended, ${jobs.length} remain.`,
   );
-  console.log(`To start from the beginning, delete ${JOURNAL_FILE}.`);
-} else if (isWholeLongTier && commit === undefined) {
+  console.log(`To start from the beginning, delete ${journalFile}.`);
+} else if (tier === "long" && commit === undefined) {
   console.log("The files are not those of a commit, so this run cannot be continued later.");
 }
 const capabilities = probeCapabilities();

@@ -18,7 +18,24 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [gate, long, seeds, systemd, userland, real-images, real-programs, projects]
+        job:
+          - gate
+          - long logic
+          - long simulators
+          - long cli
+          - long failures
+          - long containers
+          - long hosts
+          - long machines
+          - long production
+          - long databases
+          - long page
+          - seeds
+          - systemd
+          - userland
+          - real-images
+          - real-programs
+          - projects
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -45,8 +62,8 @@ jobs:
           sha256sum --check docker-compose-linux-x86_64.sha256
           install docker-compose-linux-x86_64 /usr/local/bin/docker-compose
         shell: bash
-      - name: Install micromamba, which fetches Traefik, MkDocs, rclone, Compose and Node.js 22
-        if: matrix.job == 'real-programs' || matrix.job == 'gate' || matrix.job == 'long'
+      - name: Install micromamba, which fetches Traefik, MkDocs, rclone, Compose and other versions of Node.js
+        if: matrix.job == 'real-programs' || matrix.job == 'gate' || startsWith(matrix.job, 'long')
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -17,6 +17,7 @@ export function probeCapabilities(): Capabilities {
     ["mkdocs", succeeds("mkdocs", "--version") ? undefined : "mkdocs-material is not installed"],
     ["namespaces", hasNamespaces ? undefined : "network namespaces need root and ip"],
     ["node-22", probeOtherNode("node-22")],
+    ["node-24", probeOtherNode("node-24")],
     ["node-newest", probeOtherNode("node-newest")],
   ]);
 }

@@ -1,10 +1,9 @@
 /** Records each job of the long tier as it ends, so that an interrupted run can continue. */
 import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { JobOutcome } from "./run-job.ts";
-
-export const JOURNAL_FILE = "dist/long-tier.json";
 
 export interface Progress {
   readonly outcomes: readonly JobOutcome[];
@@ -13,6 +12,12 @@ export interface Progress {
 }
 
 export const NO_PROGRESS: Progress = { outcomes: [], seconds: 0 };
+
+/** Each command line has its own, so that one shard does not replace the journal of another. */
+export function getJournalFile(args: readonly string[]): string {
+  const digest = createHash("sha256").update(JSON.stringify(args)).digest("hex");
+  return `dist/long-tier-${digest.slice(0, 8)}.json`;
+}
 
 /** The commit that the checkout holds. Undefined if files differ from it, or without git. */
 export function findCleanCommit(cwd = "."): string | undefined {

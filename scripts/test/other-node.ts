@@ -6,6 +6,7 @@ import { resolve } from "node:path";
 /** Each variable has the path of a `node` program. */
 const OTHER_NODES = {
   "node-22": { variable: "SKEIN_TEST_NODE_22", majorMin: 22, majorMax: 22 },
+  "node-24": { variable: "SKEIN_TEST_NODE_24", majorMin: 24, majorMax: 24 },
   "node-newest": { variable: "SKEIN_TEST_NODE_NEWEST", majorMin: 26, majorMax: Infinity },
 } as const;
 

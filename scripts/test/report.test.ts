@@ -4,7 +4,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { SUITES } from "../suites.ts";
 import { sumShellTimes } from "./cpu-meter.ts";
-import { printReport } from "./report.ts";
+import { printReport, type ReportOptions } from "./report.ts";
 import type { JobOutcome } from "./run-job.ts";
 import { listSuiteFiles } from "./select.ts";
 import { LISTED_SKIPS } from "./skips.ts";
@@ -20,25 +20,27 @@ const PASSED: JobOutcome = {
   fileTimes: [],
 };
 
+function capture(outcomes: readonly JobOutcome[], options: ReportOptions): readonly string[] {
+  const lines: string[] = [];
+  const { log } = console;
+  console.log = (line: string) => lines.push(line);
+  try {
+    const hasPassed = printReport(outcomes, options);
+    expect(hasPassed).to.equal(lines.at(-1)?.endsWith(", 0 failed"));
+  } finally {
+    console.log = log;
+  }
+  return lines;
+}
+
 /** Returns the lines about skips and failures, and the last line. */
 function report(
   changes: Partial<JobOutcome>,
   isStrict: boolean,
   failsOnRetry = false,
 ): readonly string[] {
-  const lines: string[] = [];
-  const { log } = console;
-  console.log = (line: string) => lines.push(line);
-  try {
-    const hasPassed = printReport([PASSED, { ...PASSED, passes: [], ...changes }], {
-      isStrict,
-      failsOnRetry,
-      seconds: 1,
-    });
-    expect(hasPassed).to.equal(lines.at(-1)?.endsWith(", 0 failed"));
-  } finally {
-    console.log = log;
-  }
+  const outcomes = [PASSED, { ...PASSED, passes: [], ...changes }];
+  const lines = capture(outcomes, { isStrict, failsOnRetry, seconds: 1 });
   return lines.filter((line) => /^(skipped|failed|passed only|\d+ passed)/.test(line));
 }
 
@@ -100,6 +102,23 @@ describe("a test that passed only when run again", () => {
   it("fails every nightly job and a release", () => {
     expect(readFileSync(".ci/nightly", "utf8")).to.match(/^export SKEIN_TEST_STRICT_RETRIES=1$/m);
     expect(readFileSync("scripts/release.ts", "utf8")).to.include('SKEIN_TEST_STRICT_RETRIES: "1"');
+  });
+});
+
+describe("the end of a run", () => {
+  it("names the ten slowest jobs, a background job by its CPU time, and the real time", () => {
+    const outcomes = Array.from({ length: 12 }, (_, at): JobOutcome => {
+      const suite = { ...PASSED.job.suite, ...(at === 11 && { background: true as const }) };
+      const job = { name: `job-${at}`, files: [], suite };
+      return { ...PASSED, job, times: { wall: 60 + at, cpu: 1 } };
+    });
+    const lines = capture(outcomes, { isStrict: true, failsOnRetry: false, seconds: 125 });
+    const slowest = lines.slice(lines.indexOf("\nThe slowest jobs:") + 1).map((one) => one.trim());
+    expect(slowest).to.deep.equal([
+      ...[10, 9, 8, 7, 6, 5, 4, 3, 2, 1].map((at) => `1 min ${at} s  job-${at}`),
+      "Real time: 2 min 5 s",
+      "12 passed, 0 failed",
+    ]);
   });
 });
 

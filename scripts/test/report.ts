@@ -5,9 +5,11 @@ import { COUNTS_DAEMONS } from "./cpu-meter.ts";
 import type { FailedTest } from "./retry.ts";
 import type { JobOutcome } from "./run-job.ts";
 import { findSkipReason, listAllowedSkips, listSkips } from "./skips.ts";
+import { getOwnSeconds } from "./times.ts";
 
 /** Of the files that share a process, only those that take this long get a row. */
 const LISTED_SECONDS_MIN = 1;
+const SLOWEST_JOBS = 10;
 
 export interface ReportOptions {
   /** A skip that is not listed counts as a failure. */
@@ -16,7 +18,7 @@ export interface ReportOptions {
   readonly failsOnRetry: boolean;
   /** Wall time, with that of the interrupted runs that this one continued. */
   readonly seconds: number;
-  /** Set if the outcomes are those of this commit's whole long tier. */
+  /** Set if the outcomes are those of the long tier on this commit, without changes. */
   readonly commit?: string | undefined;
 }
 
@@ -29,6 +31,7 @@ export function printFailures({ job, failures, passedOnRetry }: JobOutcome): voi
 /** Returns whether the run has passed. */
 export function printReport(outcomes: readonly JobOutcome[], options: ReportOptions): boolean {
   printTimes(outcomes, options);
+  printSlowest(outcomes);
   for (const { name, seed } of outcomes.map(({ job }) => job.suite)) {
     if (seed !== undefined) console.log(`To repeat a suite: SEED=${seed} npm test -- "${name}"`);
   }
@@ -50,7 +53,8 @@ export function printReport(outcomes: readonly JobOutcome[], options: ReportOpti
     console.log("failed: no test ran: none was selected, or all were skipped on this machine");
     failed = 1;
   }
-  if (options.commit !== undefined) console.log(`The long tier of ${options.commit}:`);
+  const commit = options.commit === undefined ? "" : `, on ${options.commit}`;
+  console.log(`Real time: ${formatMinutes(options.seconds)}${commit}`);
   console.log(`${passes.length} passed, ${failed} failed`);
   return failed === 0;
 }
@@ -75,6 +79,19 @@ function printTimes(outcomes: readonly JobOutcome[], { seconds }: ReportOptions)
   if (!COUNTS_DAEMONS && outcomes.length > 1) {
     console.log("CPU times leave out daemons: counting them needs root and cgroup v1's cpuacct.");
   }
+}
+
+function printSlowest(outcomes: readonly JobOutcome[]): void {
+  if (outcomes.length === 1) return;
+  const timed = outcomes.map(({ job, times }) => ({ job, seconds: getOwnSeconds(job, times) }));
+  console.log("\nThe slowest jobs:");
+  for (const { job, seconds } of timed.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_JOBS))
+    console.log(`${formatMinutes(seconds).padStart(14)}  ${job.name}`);
+}
+
+function formatMinutes(seconds: number): string {
+  const whole = Math.round(seconds);
+  return `${Math.floor(whole / 60)} min ${whole % 60} s`;
 }
 
 /** Returns how many skips count as failures. */

@@ -102,7 +102,6 @@ async function runMocha(files: readonly string[], context: JobContext): Promise<
   const timeout = suite.background === true ? "900000" : "120000";
   const options = ["--no-config", "--reporter", reporter, "--timeout", timeout];
   options.push("--exit", "--forbid-only", "--fail-zero");
-  if (job.part !== undefined) options.push("--fgrep", job.part);
   for (const hook of listHooks(job)) options.push("--require", bundles.findBundle(hook));
   const env = {
     SKEIN_TEST_OUTCOME: outcomeFile,

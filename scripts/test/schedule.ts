@@ -1,6 +1,6 @@
 /** Decides in which order, in which shard and in which lane the jobs run. */
 import type { Job } from "./jobs.ts";
-import type { StoredTimes } from "./times.ts";
+import { getOwnSeconds, type StoredTimes } from "./times.ts";
 
 export interface Shard {
   /** From 1 to `count`. */
@@ -54,9 +54,7 @@ export async function runInLanes(
   for (const job of jobs.filter(({ suite }) => suite.exclusive)) await run(job);
 }
 
-/** The wall time of a background job says only how long it waited for the CPU. */
-function estimateSeconds({ name, suite }: Job, times: StoredTimes): number {
-  const stored = times[name];
-  if (stored === undefined) return UNKNOWN_SECONDS;
-  return Math.max(1, suite.background === true ? stored.cpu : stored.wall);
+function estimateSeconds(job: Job, times: StoredTimes): number {
+  const stored = times[job.name];
+  return stored === undefined ? UNKNOWN_SECONDS : Math.max(1, getOwnSeconds(job, stored));
 }

@@ -1,8 +1,9 @@
 /** Which suites a command line selects. */
+import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { SUITES, type Suite } from "../suites.ts";
 import { findFiles } from "./find-files.ts";
-import { listSuiteFiles, selectSuites } from "./select.ts";
+import { isLongFile, listSuiteFiles, selectSuites } from "./select.ts";
 
 const unit: Suite = { name: "unit", tier: "quick" };
 const images: Suite = { name: "images", tier: "full" };
@@ -34,6 +35,12 @@ describe("the selection of suites", () => {
     expect(files.filter((file, at) => files.indexOf(file) !== at)).to.deep.equal([]);
   });
 
+  it("runs a file on every commit unless its name says long", () => {
+    const gate = SUITES.filter(({ tier }) => tier !== "long").flatMap(listSuiteFiles);
+    const files = findFiles("**/*.test.ts");
+    expect(files.filter((file) => gate.includes(file) === isLongFile(file))).to.deep.equal([]);
+  });
+
   it("runs every file in the long tier that leaves cases to it", () => {
     const long = SUITES.filter(({ env }) => env?.["SKEIN_TEST_LONG"] === "1").flatMap(
       listSuiteFiles,
@@ -45,6 +52,24 @@ describe("the selection of suites", () => {
       containing: "support/tier.ts",
     });
     expect(divided.filter((file) => !long.includes(file))).to.deep.equal([]);
+  });
+
+  it("has a nightly job for each shard of the long tier", () => {
+    const long = SUITES.filter(({ tier }) => tier === "long");
+    const shards = new Set(long.map(({ name }) => name.split(":")[0]));
+    const workflow = readFileSync(".github/workflows/nightly.yml", "utf8");
+    const jobs = Array.from(workflow.matchAll(/^ +- long (\S+)$/gm), ([, shard]) => shard);
+    expect(jobs).to.have.members([...shards]);
+  });
+
+  it("takes a name of two tiers from the tier that was asked for", () => {
+    const more = [
+      { ...images, tier: "long" },
+      { name: "images: new", tier: "long" },
+    ] as const;
+    const all = [...ALL, ...more];
+    expect(selectSuites(all, "quick", ["images"])).to.deep.equal({ suites: [images] });
+    expect(selectSuites(all, "long", ["images"])).to.deep.equal({ suites: more });
   });
 
   it("reduces suites to the named files, and keeps how they run", () => {

@@ -6,10 +6,13 @@ import { findFiles } from "./find-files.ts";
 
 export type Selection = { readonly suites: readonly Suite[] } | { readonly error: string };
 
+/** Imports by which a file defines other cases, or more seeds, in the long tier. */
+const LONG_CASE_IMPORTS = /\/(support\/tier|seeds)\.ts"/;
+
 /**
- * Without names, the whole tier. A named suite runs whichever tier it belongs to, and `unit` names
- * every suite `unit: …`. A named test file selects its suite, reduced to the named files: the one
- * in `tier` if there is one, but none that repeats it on another Node.js.
+ * Without names, the whole tier. A name means the suites of `tier` if it has some, and otherwise
+ * those of the first tier that does. `unit` names every suite `unit: …`. A named test file selects
+ * its suite in the same way, reduced to the named files, but none on another Node.js.
  */
 export function selectSuites(
   all: readonly Suite[],
@@ -28,8 +31,13 @@ export function selectSuites(
   });
   const lost = files.find((_, at) => owners[at] === undefined);
   if (lost !== undefined) return { error: `Cannot run tests: no suite has the file ${lost}.` };
+  const named = names.flatMap((name) => {
+    const candidates = all.filter((suite) => hasName(suite, name));
+    const chosen = candidates.some((suite) => suite.tier === tier) ? tier : candidates[0]?.tier;
+    return candidates.filter((suite) => suite.tier === chosen);
+  });
   const suites = all.flatMap((suite): Suite[] => {
-    if (names.some((name) => hasName(suite, name))) return [suite];
+    if (named.includes(suite)) return [suite];
     const mocha = files.filter((_, at) => owners[at] === suite);
     if (mocha.length === 0) return [];
     return [{ ...suite, mocha, ...(suite.oneProcess && { isPartial: true }) }];
@@ -37,11 +45,21 @@ export function selectSuites(
   return { suites };
 }
 
-export function listSuiteFiles({ mocha = [], except = [], containing }: Suite): readonly string[] {
+export function listSuiteFiles(suite: Suite): readonly string[] {
+  const { tier, mocha = [], except = [], containing, longCases } = suite;
   const excepted = new Set(findFiles(...except));
   return findFiles(...mocha)
-    .filter((file) => !excepted.has(file))
-    .filter((file) => containing === undefined || readFileSync(file, "utf8").includes(containing));
+    .filter((file) => !excepted.has(file) && (tier === "long" || !isLongFile(file)))
+    .filter((file) => containing === undefined || readFileSync(file, "utf8").includes(containing))
+    .filter((file) => longCases === undefined || hasLongCases(file));
+}
+
+export function isLongFile(file: string): boolean {
+  return file.endsWith(".long.test.ts");
+}
+
+function hasLongCases(file: string): boolean {
+  return isLongFile(file) || LONG_CASE_IMPORTS.test(readFileSync(file, "utf8"));
 }
 
 function hasName(suite: Suite, name: string): boolean {

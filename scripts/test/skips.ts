@@ -36,7 +36,7 @@ const ALWAYS: readonly AllowedSkip[] = [
     reason: "not every kernel and CPU runs them",
   },
   {
-    file: "test/docker/shop.test.ts",
+    file: "test/docker/shop.long.test.ts",
     title: "comes up with docker stack",
     reason: "Debian 12 has an older docker CLI",
   },
@@ -44,7 +44,7 @@ const ALWAYS: readonly AllowedSkip[] = [
 
 const WITHOUT_MICROMAMBA: readonly AllowedSkip[] = [
   {
-    file: "test/site/site.test.ts",
+    file: "test/site/site.long.test.ts",
     title: "mkdocs",
     reason: "there is no micromamba to install Material for MkDocs",
   },

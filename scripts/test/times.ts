@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Times } from "./cpu-meter.ts";
+import type { Job } from "./jobs.ts";
 import type { JobOutcome } from "./run-job.ts";
 
 export type StoredTimes = Readonly<Record<string, Times>>;
@@ -9,6 +10,11 @@ export type StoredTimes = Readonly<Record<string, Times>>;
 const STORED_FILE = "scripts/test/times.json";
 /** The latest time of each job that passed in this checkout. */
 const MEASURED_FILE = "dist/test-times.json";
+
+/** The wall time of a background job says only how long it waited for the CPU. */
+export function getOwnSeconds({ suite }: Job, { wall, cpu }: Times): number {
+  return suite.background === true ? cpu : wall;
+}
 
 export function readStoredTimes(): StoredTimes {
   return readTimes(STORED_FILE);

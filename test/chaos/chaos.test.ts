@@ -1,20 +1,21 @@
 /**
  * Five real manager processes are killed, frozen and partitioned at random, while clients read and
- * write through all their APIs. The clients' history must be linearizable. `SKEIN_CHAOS_SEED`
- * selects other faults, and `SKEIN_CHAOS_SECONDS` sets the duration.
+ * write through all their APIs. The clients' history must be linearizable. Each commit draws other
+ * faults. `SKEIN_CHAOS_SEED` selects them, and `SKEIN_CHAOS_SECONDS` sets the duration.
  */
 import { fieldAt, numberAt } from "@skein/cli/api/json-path";
 import { expect } from "chai";
 import { recordMeasurement, useCluster } from "../failures/support/suite.ts";
 import { checkLinearizable } from "../linearizability/explain.ts";
 import { SimRandom } from "../sim/sim-random.ts";
+import { readCommitSeed } from "../support/commit-seed.ts";
 import { timeUntil } from "../support/wait.ts";
 import { ApiClients } from "./api-clients.ts";
 import { FaultInjector } from "./fault-injector.ts";
 
 const MANAGERS = 5;
 const CLIENTS = 5;
-const SEED = Number(process.env["SKEIN_CHAOS_SEED"] ?? 1);
+const SEED = Number(process.env["SKEIN_CHAOS_SEED"] ?? readCommitSeed());
 const SECONDS = Number(process.env["SKEIN_CHAOS_SECONDS"] ?? 12);
 /** A run this long must include every kind of fault and every kind of answer. */
 const SECONDS_FOR_COUNTS = 600;

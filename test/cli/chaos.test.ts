@@ -1,4 +1,4 @@
-/** `skein chaos` on the smallest cluster. full/chaos-apps.test.ts has the complete runs. */
+/** `skein chaos` on the smallest cluster. full/chaos-apps.long.test.ts has the complete runs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

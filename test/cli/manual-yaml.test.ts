@@ -113,7 +113,7 @@ describe("the manual's YAML blocks", function () {
     const document = parseDocument(text);
     expect(document.errors).to.deep.equal([]);
 
-    // test/production/daily-work.test.ts runs the workflow, and test/real-programs Prometheus.
+    // test/production/daily-work.long.test.ts runs the workflow, and test/real-programs Prometheus.
     if (document.has("jobs") || document.has("scrape_configs")) return;
     if (document.has("question"))
       return void expect(parseExperiment(Buffer.from(text))).to.include({ ok: true });
@@ -141,7 +141,7 @@ describe("the manual's YAML blocks", function () {
   }
 });
 
-// test/production/postgres-ha.test.ts shows the effects, in the long tier.
+// test/production/postgres-ha.long.test.ts shows the effects, in the long tier.
 describe("the settings of examples/postgres-ha", () => {
   it("promote the synchronous standby at any lag, and no other standby", () => {
     const { dcs } = parse(readFileSync("examples/postgres-ha/patroni.yml", "utf8")).bootstrap;

@@ -1,4 +1,4 @@
-/** A trial with real requests. test/production/bad-deployments.test.ts has all the failures. */
+/** A trial with real requests. test/production/bad-deployments.long.test.ts has all failures. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startCluster } from "@skein/cli/library";

@@ -3,6 +3,7 @@
  *
  * It counts the copies whenever a process starts. `SKEIN_SINGLETON_SEEDS` sets the number of seeds.
  */
+
 import { must } from "@skein/common/assert";
 import { serviceId } from "@skein/common/ids";
 import type { ServiceSpec } from "@skein/common/model/service";
@@ -11,12 +12,13 @@ import { LEASE_MS_DEFAULT } from "@skein/manager/leader/dispatcher/limits";
 import { leaseWaitMs } from "@skein/manager/leader/lessor";
 import { COMMAND_VERSION } from "@skein/manager/store/command-version";
 import { expect } from "chai";
+import { IS_LONG } from "../support/tier.ts";
 import { injectFaults } from "./world/faults.ts";
 import { drainOne } from "./world/service-operations.ts";
 import type { SimNode } from "./world/sim-node.ts";
 import { World } from "./world/world.ts";
 
-const SEEDS = Number(process.env["SKEIN_SINGLETON_SEEDS"] ?? 6);
+const SEEDS = Number(process.env["SKEIN_SINGLETON_SEEDS"] ?? (IS_LONG ? 6 : 3));
 
 function buildSpec(leaseMs: number | undefined, forceUpdate = 0): ServiceSpec {
   const labels = leaseMs === undefined ? {} : { "skein.singleton.lease": `${leaseMs}ms` };

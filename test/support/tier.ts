@@ -1,4 +1,7 @@
-/** Lets one test file run some cases on every commit, and the others in `npm run test:long`. */
+/**
+ * Lets one test file run some cases on every commit, and the others in `npm run test:long`. The
+ * long tier runs every test file that imports this one.
+ */
 
 export const IS_LONG = process.env["SKEIN_TEST_LONG"] === "1";
 
@@ -7,7 +10,7 @@ export function isCaseOfTier(index: number, every: number): boolean {
   return (index % every !== 0) === IS_LONG;
 }
 
-/** The rows of a matrix that run in this tier. List the file in `MATRICES` of scripts/suites.ts. */
+/** The rows of a matrix that run in this tier. */
 export function selectRows<const Full, const Long>(rows: {
   readonly full: readonly Full[];
   readonly long: readonly Long[];

@@ -17,7 +17,7 @@ const NODES = "docs/operations/nodes.md";
 /** It restores its own backup as another cluster. In the full tier, backup.test.ts does that. */
 const BACKUP = ["docs/reference/backups.md"];
 
-/** See cdn-guide.test.ts, test/hosts/three-machines.test.ts and test/production/guides.test.ts. */
+/** See cdn-guide.long.test.ts, hosts/three-machines.test.ts and production/guides.long.test.ts. */
 const SEPARATE = [
   ...["guides/cdn.md", "guides/local-cluster.md"],
   ...[FIRST_PAGE, ...SHOP_PAGES, RESTORE_PAGE, STANDBY_PAGE],

@@ -1,4 +1,4 @@
-/** `skein slow --disk hang` on a local cluster. test/machines/failed-disk.test.ts uses ext4. */
+/** `skein slow --disk hang` on a local cluster. machines/failed-disk.long.test.ts uses ext4. */
 import { expect } from "chai";
 import { until } from "../support/wait.ts";
 import { send } from "./support/load.ts";

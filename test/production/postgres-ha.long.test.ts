@@ -3,8 +3,8 @@
  *
  * Clients commit rows through every server, and no fault may lose an acknowledged one. A power cut
  * drops the writes that were not synced. The test prints the outages and the memory that the guide
- * gives. Its first run downloads Debian 13 and the example's packages. postgres-ha-shop.test.ts
- * moves a database in, changes the passwords and restores a backup.
+ * gives. Its first run downloads Debian 13 and the example's packages.
+ * postgres-ha-shop.long.test.ts moves a database in, changes the passwords and restores a backup.
  */
 
 import { appendFileSync } from "node:fs";

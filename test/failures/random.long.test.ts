@@ -1,7 +1,7 @@
 /**
  * Injects a seeded sequence of failures under constant requests and writes. The cluster must
- * recover within seconds of each. `SKEIN_FAILURES_SEED` selects another sequence, and
- * `SKEIN_FAILURES_SECONDS` a longer one.
+ * recover within seconds of each. Each commit draws another sequence. `SKEIN_FAILURES_SEED` selects
+ * one, and `SKEIN_FAILURES_SECONDS` makes it longer.
  */
 
 import { textAt } from "@skein/cli/api/json-path";
@@ -9,6 +9,7 @@ import { isPidAlive } from "@skein/cli/local/processes";
 import { killProcess } from "@skein/common/system/process/kill";
 import { expect } from "chai";
 import { SimRandom } from "../sim/sim-random.ts";
+import { readCommitSeed } from "../support/commit-seed.ts";
 import type { LocalCluster, LocalClusterNode } from "../support/local-cluster.ts";
 import { pause, timeUntil } from "../support/wait.ts";
 import { failures, Load, type SentRequest, send } from "./support/load.ts";
@@ -16,7 +17,7 @@ import { recordMeasurement, useCluster } from "./support/suite.ts";
 import { getPid, runWeb, type Web } from "./support/web.ts";
 import { configNames, Writes } from "./support/writes.ts";
 
-const SEED = Number(process.env["SKEIN_FAILURES_SEED"] ?? 1);
+const SEED = Number(process.env["SKEIN_FAILURES_SEED"] ?? readCommitSeed());
 const SECONDS = Number(process.env["SKEIN_FAILURES_SECONDS"] ?? 30);
 const REPLICAS = 5;
 const RECOVERY_MS = 10_000;
@@ -35,7 +36,7 @@ describe("random failures", function randomFailures() {
 
   it(`seed ${SEED}, ${SECONDS} s: no write is lost, no request fails`, async () => {
     console.log(
-      `      again: SKEIN_FAILURES_SEED=${SEED} npm test -- test/failures/random.test.ts`,
+      `      again: SKEIN_FAILURES_SEED=${SEED} npm test -- test/failures/random.long.test.ts`,
     );
     const web = await runWeb(cluster(), { replicas: REPLICAS });
     const turmoil = new Turmoil(cluster(), web);

@@ -2,7 +2,7 @@
  * Tests the checks themselves. Bugs are planted in a copy of the sources, one at a time, and each
  * must be caught by the check ("hunt") that it names. Prints which check caught which bug.
  *
- * To run one bug: `SKEIN_BUG="held messages" npx mocha test/canary/planted-bugs.test.ts`
+ * To run one bug: `SKEIN_BUG="held messages" npx mocha test/canary/planted-bugs.long.test.ts`
  */
 import { cpus } from "node:os";
 import { expect } from "chai";
