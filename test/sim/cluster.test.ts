@@ -22,9 +22,9 @@ const SEEDS = listSeeds({
   count: 3,
   variable: "SKEIN_SIM_SEEDS",
   // In the first, a fallback of an older version crashes without a leader. In the second, an outage
-  // meets a replacement of a replacement. withdrawals/responder.test.ts and
-  // orchestrator/outage.test.ts have the same cases.
-  regressions: IS_LONG ? [954781232, 44988706] : [],
+  // meets a replacement of a replacement. In the third, an update waits for a task that no node
+  // matches. withdrawals/responder.test.ts, outage.test.ts and enforce.test.ts have the same cases.
+  regressions: IS_LONG ? [954781232, 44988706, 539510577] : [],
 });
 
 /** With this many seeds, every kind of fault occurs at least once. */

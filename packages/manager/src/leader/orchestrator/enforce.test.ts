@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { DRAIN_OVERLAP_MS_MAX } from "../../limits.ts";
+import { DRAIN_OVERLAP_MS_MAX, UPDATE_PENDING_MS_MAX } from "../../limits.ts";
 import { enforceConstraints } from "./enforce.ts";
 import { SmallCluster } from "./small-cluster.testing.ts";
 import { UPDATE_DEFAULTS } from "./update-config.ts";
@@ -71,6 +71,27 @@ describe("enforce", () => {
     ]);
     cluster.converge();
     expect(cluster.describe("web")[1]).to.equal("web.1 w2 running");
+  });
+
+  it("lets an update give up in time on a held replacement that no node matches", () => {
+    const cluster = new SmallCluster();
+    cluster.join("w1");
+    const update = { ...UPDATE_DEFAULTS, delayMs: 5000, failureAction: "rollback" } as const;
+    cluster.create("web", { replicas: 2, update });
+    cluster.converge();
+    cluster.change("web", { task: { forceUpdate: 1 } });
+    cluster.converge();
+    cluster.change("web", { task: { forceUpdate: 1, constraints: ["node.labels.zome==a"] } });
+    cluster.converge();
+    expect(cluster.describe("web")).to.include("web.1 - pending wanted=ready");
+
+    cluster.advance(UPDATE_PENDING_MS_MAX - 1);
+    cluster.converge();
+    expect(cluster.service("web").updateStatus?.state).to.equal("updating");
+    cluster.advance(1);
+    cluster.converge();
+    expect(cluster.service("web").updateStatus?.state).to.match(/^rollback_/);
+    expect(cluster.describe("web")).to.include.members(["web.1 w1 running", "web.2 w1 running"]);
   });
 
   it("returns to one task per slot when the constraints are corrected", () => {

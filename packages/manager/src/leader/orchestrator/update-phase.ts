@@ -25,7 +25,9 @@ import { isAwaitingCutover } from "../../store/traffic.ts";
 import type { ClusterView } from "../../store/view.ts";
 import { isOpeningOldPorts } from "../deployments/old-ports.ts";
 import { isFirstRefusal } from "../scheduler/disk-room.ts";
+import { matchesPlacement } from "../scheduler/filter.ts";
 import { countSpareAttempts } from "../scheduler/joined-machines.ts";
+import { getPlacementSpec } from "../scheduler/pipeline.ts";
 import { getRestartCondition, hasExitedOnItsOwn } from "./restart-policy.ts";
 import { decideSlot } from "./slot-decision.ts";
 import { isServingOrBusy, isUnhealthy, type SlotState } from "./slot-state.ts";
@@ -166,19 +168,26 @@ function getDeadline(view: ClusterView, service: Service, state: SlotState, task
   const trialMs = task.servingSince === undefined ? 0 : (service.trial?.durationMs ?? 0);
   const own = task.stateSince + trialMs + getTimeoutMs(view, service, task);
   const cooldownMs = task.status.state === "new" ? ADDRESS_COOLDOWN_MS : 0;
-  return storeTime(Math.max(own, getHeldDeadline(state, task)) + cooldownMs);
+  return storeTime(Math.max(own, getHeldDeadline(view, state, task)) + cooldownMs);
 }
 
 /**
  * A held task cannot start while its predecessor finishes its requests and stops, nor get a node if
- * it needs that task's port or resources. Returns 0 for a task that was not held.
+ * it needs that task's port or resources. Returns 0 for a task that was not held, or that no node
+ * matches: its predecessor's end would not help it.
  */
-function getHeldDeadline({ slot, others }: SlotState, { status }: Task): number {
+function getHeldDeadline(view: ClusterView, { slot, others }: SlotState, task: Task): number {
   const { startAt, failures } = slot;
   if (startAt === undefined || failures > 0) return 0;
-  if (TASK_STATES[status.state] > TASK_STATES.ready) return 0;
-  const ends = others().map((task) => (isTerminal(task.status.state) ? task.stateSince : startAt));
+  if (TASK_STATES[task.status.state] > TASK_STATES.ready) return 0;
+  if (task.nodeId === undefined && !matchesAnyNode(view, task)) return 0;
+  const ends = others().map((old) => (isTerminal(old.status.state) ? old.stateSince : startAt));
   return Math.min(startAt, Math.max(0, ...ends)) + STOP_REPORT_MS_MAX;
+}
+
+function matchesAnyNode(view: ClusterView, task: Task): boolean {
+  const spec = getPlacementSpec(view, task);
+  return view.nodes.list().some((node) => matchesPlacement(spec, node));
 }
 
 /** How long a task may be in its state before the update has failed (O8). */
