@@ -10,7 +10,10 @@ type PrivateUses = Readonly<Record<string, Readonly<Record<string, NodeApiName>>
 
 /** The private names in each file below `packages`, with the step of the probe that tries each. */
 const PRIVATE_USES: PrivateUses = {
-  "common/src/system/bound-socket.ts": { _createServerHandle: "bound-sockets" },
+  "common/src/system/bound-socket.ts": {
+    _createServerHandle: "bound-sockets",
+    _handle: "bound-sockets",
+  },
   "worker/preload/bind.cjs": { getOwnPropertySymbols: "preload" },
   "worker/preload/listen.cjs": { _handle: "preload" },
   "worker/preload/task.cjs": { _handle: "preload" },

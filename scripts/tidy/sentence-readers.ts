@@ -16,6 +16,7 @@ const OTHER_PROGRAMS = {
   "cli/commands/service/last-output.ts pickErrorLine": "the user's program",
   "cli/commands/service/project-build.ts runBuildCommand": "the user's build",
   "cli/dashboard/experiment-file.ts parseExperiment": "valibot",
+  "cli/local/replica-ports.ts readDescriptorLimit": "/proc",
   "cli/local/task-traffic.ts hasIpv6": "/proc",
   "cli/local/unix-connections.ts parseUnixConnections": "ss",
   "cli/registry/credential-helper.ts CredentialHelper": "Docker's credential helpers",

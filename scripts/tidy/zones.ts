@@ -42,7 +42,7 @@ const SHELL_FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "volumes/retention",
   ],
   "worker/images": ["image-defaults", "lower-layers", "runtime-config", "seccomp", "start-script"],
-  "worker/node": [],
+  "worker/node": ["replica-reports"],
   "worker/node-probe": [],
   "worker/planes": [
     "bridge/cluster-filter",

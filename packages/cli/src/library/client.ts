@@ -4,7 +4,8 @@ import type { ApiClient, ApiRequest } from "../api/client.ts";
 import { streamLogs } from "../commands/service/log-streams.ts";
 import { buildFilterQuery, callApi, callRoute, updateSpec } from "../commands/shared/requests.ts";
 import { REQUEST_TIMEOUT_MS } from "../limits.ts";
-import type { OutputLine, SkeinClient } from "./declarations.ts";
+import { fetchReplicasOfApi, type LocalReplica } from "../local/replica-addresses.ts";
+import type { OutputLine, Replica, SkeinClient } from "./declarations.ts";
 
 const LIBRARY_LOG_TAIL = 1000;
 
@@ -26,6 +27,7 @@ export function createTypedClient(api: ApiClient): SkeinClient {
       const filters = service === undefined ? [] : [`service=${service}`];
       return get<ApiTask[]>("list tasks", "/tasks", buildFilterQuery(filters, "list tasks"));
     },
+    replicas: async (service) => (await fetchReplicasOfApi(api, [service])).map(toReplica),
     async createService(body) {
       const created = await callRoute(api, "POST /services/create", "create a service", { body });
       created.Warnings?.forEach(warn);
@@ -39,6 +41,16 @@ export function createTypedClient(api: ApiClient): SkeinClient {
     },
     logs: (service, { tail = LIBRARY_LOG_TAIL } = {}) => lastLines(api, service, tail),
     request: (method, path, body) => send(`${method} ${path}`, { method, path, body }),
+  };
+}
+
+function toReplica({ name, node, addresses }: LocalReplica): Replica {
+  const byPort = addresses.map(({ publishedPort, address }) => [publishedPort, address]);
+  return {
+    name,
+    node,
+    address: addresses[0]?.address ?? "",
+    addresses: Object.fromEntries(byPort),
   };
 }
 

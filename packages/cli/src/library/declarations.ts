@@ -26,6 +26,8 @@ export interface SkeinClient {
   service(name: string): Promise<ApiService>;
   /** Lists the tasks of one service or of all, ended ones included. */
   tasks(service?: string): Promise<readonly ApiTask[]>;
+  /** Lists a service's running replicas that have their own addresses, on a local cluster. */
+  replicas(service: string): Promise<readonly Replica[]>;
   /** Returns the id once the service is stored. Its tasks start afterwards. */
   createService(spec: ApiServiceSpec): Promise<string>;
   /** `edit` is called again if somebody else changed the service meanwhile. */
@@ -36,6 +38,18 @@ export interface SkeinClient {
   logs(service: string, options?: { readonly tail?: number }): Promise<readonly OutputLine[]>;
   /** Calls any other route of the API, and returns its JSON. */
   request(method: "GET" | "POST" | "DELETE", path: string, body?: unknown): Promise<unknown>;
+}
+
+/** Its addresses stay the same through restarts and moves, and work while its node is cut off. */
+export interface Replica {
+  /** Such as "web.1". */
+  readonly name: string;
+  /** The node whose task the addresses lead to now. */
+  readonly node: string;
+  /** "host:port" for the first published TCP port. */
+  readonly address: string;
+  /** "host:port" for each published TCP port. */
+  readonly addresses: Readonly<Record<number, string>>;
 }
 
 export interface OutputLine {

@@ -72,6 +72,8 @@ export async function handleLauncherRequest(
       const slowed = [...launcher.slowNodes].map(([name, delays]) => [name, formatDelays(delays)]);
       return success(JSON.stringify(Object.fromEntries(slowed)));
     }
+    case "replicas":
+      return success(JSON.stringify(launcher.access.replicas.list()));
     case "start":
     case "kill":
     case "pause":

@@ -42,6 +42,8 @@ const requestSchema = v.variant("do", [
   v.object({ do: v.literal("nodes") }),
   /** Returns a JSON object with the delays of each slowed node as text, by name. */
   v.object({ do: v.literal("slowed") }),
+  /** Returns a JSON array of `LocalReplica`. */
+  v.object({ do: v.literal("replicas") }),
   v.object({ do: v.literal("down") }),
   /**
    * Partitions the groups from each other. With `oneWay`, the first group's messages are dropped,
@@ -90,8 +92,13 @@ export function serveLauncherSocket(
   path: string,
   handle: (request: LauncherRequest) => Promise<LauncherResponse>,
 ): Promise<Server> {
-  rmSync(path, { force: true });
   const server = createServer({ allowHalfOpen: true }, (socket) => serveConnection(socket, handle));
+  return listenPrivately(server, path);
+}
+
+/** Listens on a Unix socket that only this user can open. */
+export function listenPrivately(server: Server, path: string): Promise<Server> {
+  rmSync(path, { force: true });
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(path, () => {

@@ -45,6 +45,7 @@ import { cleanUpNodeNetworking } from "./planes.ts";
 import { PortForwarder } from "./port-forwarder.ts";
 import { PortHandover } from "./port-handover.ts";
 import { cleanUpTasks } from "./processes.ts";
+import { ReplicaAccess } from "./replica-access.ts";
 import { readOwnBuild } from "./running-build.ts";
 import { describeSlowNodes, NO_DELAYS, type NodeDelays } from "./slow-nodes.ts";
 import { type UnservedPort } from "./unserved-port.ts";
@@ -86,6 +87,7 @@ export class Launcher {
   links: readonly LinkFault[] = [];
   /** The partition in force. It follows `cuts` when the clients have been moved away. */
   appliedCuts: ReadonlyMap<string, NodeNetworkPartition> = new Map();
+  readonly access: ReplicaAccess;
   #options: LauncherOptions;
   #self: NonNullable<ClusterFile["launcher"]> = { pid: process.pid, build: readOwnBuild() };
   #lastChange: Promise<unknown> = Promise.resolve();
@@ -97,6 +99,8 @@ export class Launcher {
   readonly #apiLink: ApiSocketSymlink;
   #cuts: ReadonlyMap<string, NodeNetworkPartition> = new Map();
   #isolated: readonly string[] = [];
+  /** The nodes that a partition keeps from the majority, in one direction or both. */
+  #cutOff: readonly string[] = [];
   #slowNodes: NodeDelays = new Map();
   #waiters: (() => void)[] = [];
   #stopping = false;
@@ -104,6 +108,12 @@ export class Launcher {
   constructor(options: LauncherOptions) {
     this.#options = options;
     this.#handover = new PortHandover(options.stateDir, options.warn);
+    this.access = new ReplicaAccess({
+      ...options,
+      handover: this.#handover,
+      balance: () => this.#balance(),
+      isCutOff: (node) => this.#cutOff.includes(node),
+    });
     this.#apiLink = new ApiSocketSymlink(toSocketPath(options.file.api), () =>
       this.#managerSockets(),
     );
@@ -333,12 +343,17 @@ export class Launcher {
     const chosen = all.filter(({ node }) => names?.includes(node.name) ?? true);
     const serving = chosen.filter(({ node }) => !this.#pausing.has(node.name));
 
+    const minority = names && listMinority(this.file, this.#cuts, this.joinedManagers);
+    const others = all.filter((entry) => !chosen.includes(entry)).map(({ node }) => node.name);
+    this.#cutOff = [...(minority ?? []), ...others];
+
     for (const entry of all) {
       if (!serving.includes(entry) && this.#handover.maybeWithdraw(entry.child))
         entry.isDraining = isRunning(entry.child.pid);
     }
     if (unbinds) this.#handover.retain(chosen.map(({ child }) => child));
     this.#handover.offer(serving.map(({ child }) => child));
+    this.access.takeover.passWaiting();
     this.#forward();
   }
 
@@ -407,7 +422,12 @@ export class Launcher {
       const ports = new Map<number, string | undefined>(message.loopbackPorts);
       for (const port of message.ports) ports.set(port, undefined);
       this.#handover.setServed(running.child, ports);
+      this.access.connections.setTakesConnections(running.child, message.takesConnections === true);
       this.#balance({ unbinds: true });
+    } else if (message.kind === "replica") {
+      // A message may be read after its sender's exit.
+      if (isAlive(running.child))
+        this.access.replicas.setTask(running, message.taskId, message.task);
     } else if (message.kind === "withdrawn") {
       running.isDraining = false;
     } else if (message.kind === "cut-applied") {
@@ -418,6 +438,7 @@ export class Launcher {
 
   #onExit(running: NodeProcess, how: string): void {
     const key = `${running.node.name}/${running.kind}`;
+    this.access.forget(running.child);
     if (this.#running.get(key) !== running) return;
     this.#handover.setServed(running.child, undefined);
     this.#balance();

@@ -124,6 +124,10 @@ export function getLauncherSocketPath(sockets: string): string {
   return join(sockets, "launcher.sock");
 }
 
+export function getSteeringSocketPath(sockets: string): string {
+  return join(sockets, "steering.sock");
+}
+
 /** Returns text like "EACCES: permission denied". Callers name the operation and the path. */
 export function formatSystemError(error: unknown): string {
   const message = errorMessage(error);

@@ -26,8 +26,16 @@ interface Port {
   handle?: BoundHandle;
   /** Why it is not bound. */
   problem?: UnservedPort;
-  /** Children that were given the socket. */
+  /** Set while the launcher accepts on a copy of the socket (port-takeover.ts). */
+  server?: net.Server;
+  /** The entry nodes. They have the socket, unless the launcher accepts for them. */
   readonly given: Set<ChildProcess>;
+}
+
+export interface BoundPort {
+  readonly host: string;
+  readonly port: number;
+  readonly handle: BoundHandle;
 }
 
 const HOST = "127.0.0.1";
@@ -82,6 +90,33 @@ export class PortHandover {
     return held.length > 0;
   }
 
+  findBound(port: number): BoundPort | undefined {
+    const { handle, loopback = HOST } = this.#ports.get(port) ?? {};
+    return handle && { host: loopback, port, handle };
+  }
+
+  listEntries(port: number): readonly ChildProcess[] {
+    return [...(this.#ports.get(port)?.given ?? [])];
+  }
+
+  /** Leaves the socket to `server`, which accepts on a copy. The nodes keep their clients. */
+  takeOver(port: number, handle: BoundHandle, server: net.Server): void {
+    const entry = this.#ports.get(port);
+    if (entry?.handle !== handle) return void server.close();
+    entry.server = server;
+    for (const child of entry.given) sendToNode(child, { kind: "withdraw", ports: [port] });
+  }
+
+  /** The next `offer` gives those sockets to the nodes again. */
+  endTakeover(): void {
+    for (const entry of this.#ports.values()) {
+      if (entry.server === undefined) continue;
+      entry.server.close();
+      delete entry.server;
+      entry.given.clear();
+    }
+  }
+
   /** Unbinds what none of these nodes serves. */
   retain(children: readonly ChildProcess[]): void {
     for (const port of this.#ports.keys())
@@ -110,7 +145,7 @@ export class PortHandover {
   #bind(port: number, entry: Port): void {
     this.#ports.set(port, entry);
     const host = entry.loopback ?? HOST;
-    const handle = bindTo(host, port);
+    const handle = bindLoopbackPort(host, port);
     if (handle instanceof Error) return void this.#onBindError(port, entry, handle);
 
     if (entry.problem !== undefined) this.#warn(`${formatHostPrefix(host)}${port} is served now`);
@@ -119,6 +154,7 @@ export class PortHandover {
   }
 
   #unbind(port: number): void {
+    this.#ports.get(port)?.server?.close();
     this.#ports.get(port)?.handle?.close();
     this.#ports.delete(port);
     try {
@@ -150,6 +186,7 @@ export class PortHandover {
     const entry = this.#ports.get(port);
     if (entry?.handle === undefined || entry.given.has(child) || !child.connected) return;
     entry.given.add(child);
+    if (entry.server !== undefined) return;
     // `send` accepts a native handle; its type declaration names only servers and sockets.
     const handle = entry.handle as unknown as net.Server;
     child.send({ kind: "port", publishedPort: port }, handle, (error) => {
@@ -158,7 +195,7 @@ export class PortHandover {
   }
 }
 
-function bindTo(host: string, port: number): BoundHandle | Error {
+export function bindLoopbackPort(host: string, port: number): BoundHandle | Error {
   const bound = wouldShadowListener(port)
     ? -constants.errno.EADDRINUSE
     : bindWithoutListening(host, port);

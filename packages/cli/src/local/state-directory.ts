@@ -38,6 +38,8 @@ const CLUSTER_FILES = new RegExp(
     "cluster\\.json(\\.new-\\d+|\\.damaged)?",
     "skein\\.sock(\\.new-\\d+)?",
     "launcher\\.(log|sock)",
+    "steering\\.sock",
+    "replica-addresses\\.json(\\.new)?",
     "dashboard\\.(log|json)",
     "dashboard-address\\.json",
     "lock(\\..+)?",

@@ -6,6 +6,7 @@
  */
 
 import { accessSync, constants, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hasMessageCode } from "@skein/common/model/message-codes";
 import { fail, ok, type Result } from "@skein/common/result";
@@ -16,7 +17,12 @@ import { type AddressClaim, claimFreeAddresses, reclaimAddresses } from "./addre
 import { ADVERTISE_NONE, advertiseCluster } from "./advertise.ts";
 import { changeCluster } from "./change.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
-import { type ClusterChange, sendLauncherRequest, serveLauncherSocket } from "./control.ts";
+import {
+  type ClusterChange,
+  listenPrivately,
+  sendLauncherRequest,
+  serveLauncherSocket,
+} from "./control.ts";
 import { handleLauncherRequest } from "./control-handlers.ts";
 import { createLocalCluster } from "./create.ts";
 import { stopDashboard } from "./dashboard-process.ts";
@@ -29,7 +35,12 @@ import {
   type Shortfall,
   waitForNodesReady,
 } from "./nodes-ready.ts";
-import { claimSocketDirectory, getLauncherSocketPath, makePrivateDirectory } from "./paths.ts";
+import {
+  claimSocketDirectory,
+  getLauncherSocketPath,
+  getSteeringSocketPath,
+  makePrivateDirectory,
+} from "./paths.ts";
 import { chooseLocalNetworkMode } from "./planes.ts";
 import { killTasks, listLiveClusterPids } from "./processes.ts";
 import { superviseProjectSnapshots } from "./project-snapshots.ts";
@@ -355,6 +366,7 @@ async function createHandle({
     stopping ??= launcher.stop(reason).then(async () => {
       await stopDashboard(options.stateDir);
       claim.release();
+      steering.close();
       server.close();
       rmSync(path, { force: true });
       lock.release();
@@ -362,6 +374,10 @@ async function createHandle({
     });
     return stopping;
   };
+  const steering = await listenPrivately(
+    createServer((socket) => launcher.access.serveSteering(socket)),
+    getSteeringSocketPath(options.sockets),
+  );
   const server = await serveLauncherSocket(path, (request) =>
     handleLauncherRequest({ launcher, stop, readiness, stateDir: options.stateDir }, request),
   );

@@ -1,7 +1,7 @@
 /**
  * A local cluster on a machine whose only loopback address is 127.0.0.1, as a Mac's is. Ports take
  * the place of addresses. Cluster k owns a block of ports: one that reserves the block, three for
- * each node, and one for each address that a task can have.
+ * each node, some for the replicas' own addresses, and one for each address that a task can have.
  */
 
 export const SHARED_LOOPBACK = "127.0.0.1";
@@ -12,7 +12,10 @@ export const SHARED_LOOPBACK = "127.0.0.1";
 export const PORT_BLOCKS = 5;
 const FIRST_PORT = 34_000;
 const BLOCK_PORTS = 3000;
+const REPLICAS_OFFSET = 760;
 const TASKS_OFFSET = 900;
+/** The ports of a block that stand for replicas' own addresses. */
+export const REPLICA_PORTS_MAX = TASKS_OFFSET - REPLICAS_OFFSET;
 /**
  * Prefix length of the task address pool. Tasks get its lower half: 2,048 addresses, which fit into
  * one block of ports.
@@ -34,6 +37,10 @@ export function blockOfPort(port: number): number {
 /** A file in a node's directory. It has the port at which only that node serves `publishedPort`. */
 export function getNodePortFile(publishedPort: number): string {
   return `port-${publishedPort}`;
+}
+
+export function getReplicaPort(index: number, number: number): number {
+  return firstPortOfBlock(index) + REPLICAS_OFFSET + number;
 }
 
 /** The port that stands for a task's address, 127.(64+k).x.y. */

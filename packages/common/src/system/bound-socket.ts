@@ -21,3 +21,8 @@ export function bindWithoutListening(host: string, port: number): BoundHandle | 
   handle.close();
   return status;
 }
+
+/** The handle of an open socket. A child that is sent it does not begin to read. */
+export function getSocketHandle(socket: net.Socket): BoundHandle {
+  return Reflect.get(socket, "_handle");
+}

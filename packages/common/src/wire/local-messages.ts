@@ -4,8 +4,19 @@
  */
 
 import * as v from "valibot";
+import type { TaskId } from "../ids.ts";
 import { portMapSchema } from "../model/port-map.ts";
-import { count, type Decoded, flag, shortText, strings } from "../schema.ts";
+import { count, type Decoded, flag, id, shortText, strings, text } from "../schema.ts";
+
+/** A running task with published TCP ports, as its own node sees it. */
+const replicaTaskSchema = v.object({
+  /** "web.1" */
+  name: shortText,
+  ports: v.array(count),
+  /** The node's table gives it the clients of those ports. */
+  isServing: flag,
+});
+export type ReplicaTask = Decoded<typeof replicaTaskSchema>;
 
 /** From a node process to the launcher. */
 export const toLauncherSchema = v.variant("kind", [
@@ -24,8 +35,12 @@ export const toLauncherSchema = v.variant("kind", [
     ports: v.array(count),
     /** Each with its address. They are apart, because an older launcher would expose them. */
     loopbackPorts: v.exactOptional(v.array(v.tuple([count, shortText]))),
+    /** The node can be sent a `connection`. */
+    takesConnections: v.exactOptional(flag),
   }),
-  /** The response to `withdraw`. */
+  /** A task has changed. Without `task`, it has ended or is about to. */
+  v.object({ kind: v.literal("replica"), taskId: text, task: v.exactOptional(replicaTaskSchema) }),
+  /** The response to a `withdraw` without `ports`. */
   v.object({ kind: v.literal("withdrawn") }),
   /** A worker's response to `cut`. Its data plane has applied that, and all messages before it. */
   v.object({ kind: v.literal("cut-applied") }),
@@ -36,15 +51,24 @@ export type MessageToLauncher = Decoded<typeof toLauncherSchema>;
 export const injectedDelaysSchema = v.object({ diskMs: count, linkMs: count });
 export type InjectedDelays = Decoded<typeof injectedDelaysSchema>;
 
-/** From the launcher to a node process. `port` comes with the raw TCP handle. */
+/** From the launcher to a node process. `port` and `connection` come with a raw TCP handle. */
 export const fromLauncherSchema = v.variant("kind", [
   /** Tells a manager that is leaving or starting over that the worker takes the API socket. */
   v.object({ kind: v.literal("leaving") }),
   /** The launcher binds loopback ports too. An older one leaves them to the nodes. */
   v.object({ kind: v.literal("binds-loopback") }),
-  /** Close the sockets that were handed over, and drain their clients. */
-  v.object({ kind: v.literal("withdraw") }),
+  /**
+   * Close the sockets that were handed over, and drain their clients. With `ports`, close only
+   * those, and keep all clients.
+   */
+  v.object({ kind: v.literal("withdraw"), ports: v.exactOptional(v.array(count)) }),
   v.object({ kind: v.literal("port"), publishedPort: count }),
+  /** A client of this port that the launcher has accepted. It may be for one task of the node. */
+  v.object({
+    kind: v.literal("connection"),
+    publishedPort: count,
+    pinnedTo: v.exactOptional(id<TaskId>()),
+  }),
   /**
    * Simulates a partition without root. Frames to and from `addresses` are refused, and so are
    * frames from `deafTo`. Links to all other nodes are healed.

@@ -443,10 +443,11 @@ class Port {
   hasSuccessor = false;
 
   constructor(...tasks: readonly string[]) {
-    this.connections = new ProxyConnections(this.balancer, this.meters, (_now, pick) => {
-      const { backend, targetPort: port } = pick;
-      if (this.closedTasks.has(backend.taskId)) return undefined;
-      return { kind: "local", address: backend.taskId, port };
+    const resolve = (task: TaskId, port: number) =>
+      this.closedTasks.has(task) ? undefined : ({ kind: "local", address: task, port } as const);
+    this.connections = new ProxyConnections(this.balancer, this.meters, {
+      picked: (_now, { backend, targetPort }) => resolve(backend.taskId, targetPort),
+      pinned: ({ targetPort }, task) => resolve(task, targetPort),
     });
     this.table(...tasks);
   }

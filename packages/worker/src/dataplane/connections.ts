@@ -23,6 +23,8 @@
  * C8. A request that went out with a ping, to a node that never answered, moves outside the budget
  *     (`isFree`). Had it waited for the ping, it would have cost nothing either.
  * C9. A unit that has waited starts its next round only in its turn (release.ts).
+ * C10. A pinned unit tries its own task once, and is then rejected. It never waits or moves, so it
+ *     starts no outage of its route and spends no retry.
  */
 import type { NodeId, TaskId } from "@skein/common/ids";
 import { earliest, type Instant, instant, later } from "@skein/common/time";
@@ -99,12 +101,16 @@ export type ConnectionEffect =
       readonly reason: string;
     };
 
-/** Resolves a backend to a target. Undefined if the task cannot take this client now. */
-export type BackendResolver = (
-  now: Instant,
-  pick: PickedBackend,
-  client: ClientRequest,
-) => ConnectTarget | undefined;
+/** Resolves a task to a target. Undefined if the task cannot take this client now. */
+export interface BackendResolver {
+  picked(now: Instant, pick: PickedBackend, client: ClientRequest): ConnectTarget | undefined;
+  pinned(route: PortRoute, taskId: TaskId): ConnectTarget | undefined;
+}
+
+interface ChosenTask {
+  readonly taskId: TaskId;
+  readonly target: ConnectTarget;
+}
 
 interface Active {
   readonly route: RouteKey;
@@ -307,8 +313,8 @@ export class ProxyConnections {
     return { waiting, connecting: this.#pending.size - waiting, active: this.#active.size };
   }
 
-  #spendRetry({ route, retries }: Active, isFree: boolean): boolean {
-    if (retries >= RETRIES_MAX) return false;
+  #spendRetry({ route, retries, client }: Active, isFree: boolean): boolean {
+    if (retries >= RETRIES_MAX || client.pinnedTo !== undefined) return false; // C10
     return isFree || this.#budget.spend(route); // C5, C8
   }
 
@@ -336,7 +342,7 @@ export class ProxyConnections {
   /** Tries the round's next backend. Waits if none is left and no attempt is in progress. */
   #next(now: Instant, pending: PendingConnection): readonly ConnectionEffect[] {
     const route = this.#balancer.route(pending.route);
-    const found = route === undefined ? undefined : this.#pick(now, pending);
+    const found = route === undefined ? undefined : this.#pick(now, route, pending);
     if (route === undefined || found === undefined) {
       return hasAttemptInFlight(pending) ? [] : this.#wait(now, pending);
     }
@@ -351,10 +357,13 @@ export class ProxyConnections {
     return [{ kind: "connect", id, attempt, taskId, service: route.serviceName, target, asProxy }];
   }
 
-  #pick(
-    now: Instant,
-    pending: PendingConnection,
-  ): { readonly taskId: TaskId; readonly target: ConnectTarget } | undefined {
+  #pick(now: Instant, route: PortRoute, pending: PendingConnection): ChosenTask | undefined {
+    const { pinnedTo } = pending.client;
+    if (pinnedTo !== undefined) {
+      const target = pending.last === undefined ? this.#resolve.pinned(route, pinnedTo) : undefined;
+      pending.last = pinnedTo; // C10
+      return target && { taskId: pinnedTo, target };
+    }
     for (;;) {
       if (pending.last !== undefined) {
         pending.tried ??= new Set();
@@ -365,7 +374,7 @@ export class ProxyConnections {
       if (pick === undefined) return undefined;
       const { taskId } = pick.backend;
       pending.last = taskId;
-      const target = this.#resolve(now, pick, pending.client);
+      const target = this.#resolve.picked(now, pick, pending.client);
       if (target !== undefined) return { taskId, target };
     }
   }
@@ -437,6 +446,7 @@ export class ProxyConnections {
 
   #wait(now: Instant, pending: PendingConnection): readonly ConnectionEffect[] {
     if (this.#active.get(pending.id) !== undefined) return this.stopConnecting(pending.id); // C6
+    if (pending.client.pinnedTo !== undefined) return this.#rejectUnavailable(pending); // C10
     const usage = this.#usage.get(pending.route);
     usage.downSince ??= now;
     const until = planWaitEnd(usage.downSince, this.#balancer.route(pending.route));
@@ -521,7 +531,8 @@ export class ProxyConnections {
     if (pending.client.request === undefined) this.#count(pending.route, "connectionFailures");
     this.#settle(pending);
     const service = this.#balancer.route(pending.route)?.serviceName ?? "the service";
-    return [buildRejection(pending.id, "down", `no task of ${service} is available`)];
+    const where = pending.client.pinnedTo === undefined ? "" : " at this replica's address";
+    return [buildRejection(pending.id, "down", `no task of ${service} is available${where}`)];
   }
 
   #settle(pending: PendingConnection): void {

@@ -41,7 +41,7 @@ interface RequestMove {
 }
 
 export type DataPlaneInput =
-  | MessageToDataPlane
+  | Exclude<MessageToDataPlane, { readonly kind: "handed-connection" }>
   /** The addresses on which every published port listens. */
   | { readonly kind: "addresses"; readonly hosts: readonly string[] }
   | ({ readonly kind: "port-opened" } & PublishedSocketId)
@@ -191,9 +191,11 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
   constructor(self: NodeId) {
     this.#self = self;
     this.#balancer = new Balancer(self);
-    this.#connections = new ProxyConnections(this.#balancer, this.#counters, (now, pick, client) =>
-      this.#stopping.admit(now, pick.backend.taskId, client) ? this.#resolve(pick) : undefined,
-    );
+    this.#connections = new ProxyConnections(this.#balancer, this.#counters, {
+      picked: (now, pick, client) =>
+        this.#stopping.admit(now, pick.backend.taskId, client) ? this.#resolve(pick) : undefined,
+      pinned: (route, taskId) => this.#resolvePinned(route, taskId),
+    });
   }
 
   findPortFailure(): string | undefined {
@@ -323,7 +325,7 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
       return [...this.#ports.setHosts(input.hosts), ...this.#udpPorts.setHosts(input.hosts)];
     if (input.kind === "launcher") return this.#ports.setLauncher(input.bindsLoopback);
     if (input.kind === "handed-port") return this.#ports.handed(input.publishedPort, input.fd);
-    if (input.kind === "withdraw") return this.#ports.withdraw();
+    if (input.kind === "withdraw") return this.#ports.withdraw(input.ports);
 
     const ports = input.transport === "udp" ? this.#udpPorts : this.#ports;
     if (input.kind === "port-opened") return ports.opened(input);
@@ -397,6 +399,19 @@ export class DataPlane implements Machine<DataPlaneInput, DataPlaneEffect> {
     const task = this.#prober.get(taskId);
     if (task === undefined || task.draining) return undefined;
     return { kind: "local", address: task.hostAddress, port };
+  }
+
+  /**
+   * The task need not be in rotation. But it must be the route's own, because the request has
+   * passed only that service's restrictions.
+   */
+  #resolvePinned(route: PortRoute, taskId: TaskId): ConnectTarget | undefined {
+    const task = this.#prober.get(taskId);
+    const isOwn = route.isHostMode
+      ? route.backends.some((backend) => backend.taskId === taskId)
+      : route.serviceId === task?.serviceId;
+    if (task === undefined || !isOwn) return undefined;
+    return { kind: "local", address: task.hostAddress, port: route.targetPort };
   }
 
   #stream(request: StreamRequest): readonly DataPlaneEffect[] {

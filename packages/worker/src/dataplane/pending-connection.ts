@@ -25,6 +25,8 @@ export interface ClientRequest extends ClientInfo {
   readonly transport?: Transport;
   /** The client can send the task no header that the ingress has not checked. */
   readonly isChecked?: boolean;
+  /** The one task of this node that may serve the client (connections.ts, C10). */
+  readonly pinnedTo?: TaskId | undefined;
 }
 
 /** A client's connection or request that has no backend yet, with its attempts. */

@@ -74,6 +74,17 @@ export interface LocalTask {
   readonly forwardsLocalhost?: boolean;
 }
 
+/** What a socket from the launcher of a local cluster is for. */
+export type HandedSocket =
+  /** It listens on 127.0.0.1:<port>. */
+  | { readonly kind: "handed-port"; readonly publishedPort: number }
+  /** It is a client that the launcher has accepted. It may be for one task of this node. */
+  | {
+      readonly kind: "handed-connection";
+      readonly publishedPort: number;
+      readonly pinnedTo?: TaskId | undefined;
+    };
+
 export type MessageToDataPlane =
   /** The whole serving table; sent at every change (small: published services only). */
   | ({ readonly kind: "routes" } & ServedTable)
@@ -84,10 +95,12 @@ export type MessageToDataPlane =
   | ConfinementMessage
   | { readonly kind: "task"; readonly task: LocalTask }
   | { readonly kind: "task-gone"; readonly taskId: TaskId }
-  /** A listening socket of 127.0.0.1:<port> handed over by the launcher, as a file descriptor. */
-  | { readonly kind: "handed-port"; readonly publishedPort: number; readonly fd: number }
-  /** Closes all such sockets, and drains their clients. The response is `withdrawn`. */
-  | { readonly kind: "withdraw" }
+  | (HandedSocket & { readonly fd: number })
+  /**
+   * Closes the launcher's listening sockets, and drains its clients. The response is `withdrawn`.
+   * With `ports`, it closes only those, keeps all clients, and has no response.
+   */
+  | { readonly kind: "withdraw"; readonly ports?: readonly number[] }
   | { readonly kind: "launcher"; readonly bindsLoopback: boolean }
   | { readonly kind: "scrape"; readonly id: number }
   | { readonly kind: "close" };

@@ -2,6 +2,7 @@
  * The header of the PROXY protocol, version 2 (HAProxy's proxy-protocol.txt, section 2.2): tells a
  * backend that asked for it who the client really is.
  */
+import type { TaskId } from "@skein/common/ids";
 import { parseIpv6 } from "@skein/common/ipv6";
 
 export const PROXY_SIGNATURE = [
@@ -34,7 +35,9 @@ export interface ServerAddress extends ProxyAddress {
   /** The address that `header` came from. */
   readonly sender?: string;
   /** When a launcher took the socket back. Its clients should connect again. */
-  readonly withdrawn?: { readonly at?: number };
+  readonly withdrawn?: { readonly at?: number | undefined };
+  /** The one task that may serve the client. Only a launcher sets it, never a client's bytes. */
+  readonly pinnedTo?: TaskId;
 }
 
 export function encodeProxyHeader(client: ProxyAddress, server: ProxyAddress): Uint8Array {

@@ -113,8 +113,8 @@ export class PublishedPorts {
     return [...closed, { kind: "adopt-socket", publishedPort: port, fd }];
   }
 
-  withdraw(): readonly PortEffect[] {
-    return this.#sorted().flatMap((port) => this.#closeHanded(port));
+  withdraw(ports = this.#sorted()): readonly PortEffect[] {
+    return ports.flatMap((port) => this.#closeHanded(port));
   }
 
   opened({ publishedPort: port, host }: PublishedSocketId): readonly PortEffect[] {

@@ -30,11 +30,10 @@ class Restart {
   /** Those of them that were still open when the kernel would repeat them. */
   repeats = 0;
   readonly #balancer = new Balancer();
-  readonly #connections = new ProxyConnections(this.#balancer, new ServiceCounters(), () => ({
-    kind: "local",
-    address: "task",
-    port: 3000,
-  }));
+  readonly #connections = new ProxyConnections(this.#balancer, new ServiceCounters(), {
+    picked: () => ({ kind: "local", address: "task", port: 3000 }),
+    pinned: () => undefined,
+  });
   readonly #program: Program;
   readonly #events = new Map<number, (() => void)[]>();
   #now = instant(0);

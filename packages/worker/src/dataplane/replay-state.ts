@@ -56,6 +56,7 @@ function cacheKey(message: MessageToDataPlaneHost): string | undefined {
     case "placed":
       return `placed ${message.address}`;
     case "handed-port":
+    case "handed-connection":
     case "withdraw":
     case "scrape":
     case "read-entries":

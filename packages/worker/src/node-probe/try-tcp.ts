@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fstatSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
-import { bindWithoutListening } from "@skein/common/system/bound-socket";
+import { bindWithoutListening, getSocketHandle } from "@skein/common/system/bound-socket";
 import type { Conn, TcpBackend } from "../dataplane/shell/sockets/conn.ts";
 import {
   chooseTcpBackend,
@@ -133,8 +133,9 @@ export async function tryBoundSockets(): Promise<void> {
   handle.getsockname(local);
   const server = createServer().listen({ fd: handle.fd });
   await once(server, "listening");
-  connect(local.port ?? 0, LOOPBACK);
+  const client = connect(local.port ?? 0, LOOPBACK);
   await accept(server);
+  check(getSocketHandle(client).fd >= 0, "a socket has no descriptor");
   const second = bindWithoutListening(LOOPBACK, local.port ?? 0);
   check(typeof second === "number", "a port was bound twice");
 }

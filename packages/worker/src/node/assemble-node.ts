@@ -37,7 +37,7 @@ import type { ExitWatch } from "./exit-watch.ts";
 import { NodeRoleReconciler } from "./follow-role.ts";
 import { HostWatcher } from "./host-watcher.ts";
 import { readIngressFile, writeIngressFile } from "./ingress-file.ts";
-import { announcePorts } from "./launcher-channel.ts";
+import { announcePorts, reportReplicas } from "./launcher-channel.ts";
 import { checkPromotion } from "./manager-check.ts";
 import { connectPeers, openPlanes } from "./networking.ts";
 import { WorkerApiListener } from "./node-api.ts";
@@ -245,7 +245,7 @@ function createWorker(
     network: reach.network,
     inflate: inflateMessage,
     matcher: new PatternThread(clock),
-    ...connectToNetworkPlane({ ...planes, engine, attachments: overlays }, fatal),
+    ...reportReplicas(connectToNetworkPlane({ ...planes, engine, attachments: overlays }, fatal)),
     ...(overlays && { attachments: overlays.client }),
     ...(keptFiles && { keptFiles }),
     watchdog,

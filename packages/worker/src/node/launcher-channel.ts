@@ -2,7 +2,6 @@
 
 import { rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Log } from "@skein/common/io/log";
 import { decodeWith } from "@skein/common/schema";
 import { LinkFiles } from "@skein/common/system/config/link-files";
 import { isDiskFullError } from "@skein/common/system/fs/no-space";
@@ -10,6 +9,8 @@ import { setFsyncDelay } from "@skein/common/system/fs/slow-disk";
 import type { InjectedDelays, MessageToLauncher } from "@skein/common/wire/local-messages";
 import { fromLauncherSchema } from "@skein/common/wire/local-messages";
 import type { IngressStateDeps } from "../agent/ingress-state.ts";
+import type { DataPlaneChannel } from "../agent/worker.ts";
+import type { HandedSocket } from "../dataplane/protocol.ts";
 import type { DataPlaneRunner } from "../planes/data-plane-runner.ts";
 import type { RawSocketHandle } from "../planes/handed-sockets.ts";
 import { optionOrDefault } from "./command-line.ts";
@@ -17,6 +18,7 @@ import type { NodeContext } from "./context.ts";
 import type { NodeRoleReconciler } from "./follow-role.ts";
 import { HOST_POLL_MS } from "./host-watcher.ts";
 import type { Peers, Planes } from "./networking.ts";
+import { ReplicaReports } from "./replica-reports.ts";
 
 interface NodeParts {
   readonly context: Pick<NodeContext, "log" | "metrics" | "stateDir" | "config">;
@@ -24,6 +26,8 @@ interface NodeParts {
   readonly planes: Planes;
   readonly manager: NodeRoleReconciler;
 }
+
+type PublishedMessage = Extract<MessageToLauncher, { kind: "published" }>;
 
 export interface LauncherCallbacks {
   node(): NodeParts | undefined;
@@ -71,7 +75,9 @@ export function onLauncherMessages(listener: LauncherCallbacks): void {
     if (!message.ok) return context.metrics.count("skein_frames_refused_total", 1, { path: "ipc" });
     switch (message.value.kind) {
       case "port":
-        return takePort(planes.dataPlane, context.log, message.value.publishedPort, handle);
+        return takeSocket(node, { ...message.value, kind: "handed-port" }, handle);
+      case "connection":
+        return takeSocket(node, { ...message.value, kind: "handed-connection" }, handle);
       case "withdraw":
         return planes.dataPlane.post(message.value);
       case "port-map":
@@ -98,11 +104,30 @@ export function applyLauncherSettings({ peers, planes, manager }: NodeParts): vo
   manager.relay({ kind: "slow", diskMs, linkMs });
 }
 
-/** Takes a port of 127.0.0.1 from the launcher: a bare handle, for which Node has no type. */
-function takePort(dataPlane: DataPlaneRunner, log: Log, port: number, handle: unknown): void {
+/** Takes a socket from the launcher: a bare handle, for which Node has no type. */
+function takeSocket({ planes, context }: NodeParts, socket: HandedSocket, handle: unknown): void {
   const { fd = -1 } = (handle as Partial<RawSocketHandle> | undefined) ?? {};
-  if (fd >= 0) dataPlane.handOverSocket(port, handle as RawSocketHandle);
-  else log.write("warn", "port handover arrived without a socket", { port });
+  const port = socket.publishedPort;
+  if (fd >= 0) planes.dataPlane.handOverSocket(socket, handle as RawSocketHandle);
+  else context.log.write("warn", "port handover arrived without a socket", { port });
+}
+
+/** The returned channel to the data plane also tells a launcher this node's replicas. */
+export function reportReplicas<Backends extends { readonly dataPlane: DataPlaneChannel }>(
+  backends: Backends,
+): Backends {
+  if (!process.connected) return backends;
+  const inner = backends.dataPlane;
+  const reports = new ReplicaReports();
+  const dataPlane: DataPlaneChannel = {
+    onMessage: (listener) => inner.onMessage(listener),
+    onFramed: (listener) => inner.onFramed?.(listener),
+    post: (message) => {
+      inner.post(message);
+      for (const report of reports.record(message)) sendToLauncher(report);
+    },
+  };
+  return { ...backends, dataPlane };
 }
 
 /**
@@ -110,7 +135,9 @@ function takePort(dataPlane: DataPlaneRunner, log: Log, port: number, handle: un
  * end with the data plane, so they are requested again for a new one.
  */
 export function announcePorts(dataPlane: DataPlaneRunner): IngressStateDeps["published"] {
-  const none: MessageToLauncher = { kind: "published", ports: [] };
+  const none: PublishedMessage = { kind: "published", ports: [] };
+  const send = (message: PublishedMessage): void =>
+    sendToLauncher({ takesConnections: dataPlane.takesSockets(), ...message });
   let known = none;
   let hasStarted = false;
   dataPlane.onMessage(({ kind }) => {
@@ -118,12 +145,12 @@ export function announcePorts(dataPlane: DataPlaneRunner): IngressStateDeps["pub
     if (kind === "cut-applied")
       void Promise.resolve(rulesReloaded).then(() => sendToLauncher({ kind }));
     if (kind !== "ready") return;
-    if (hasStarted) for (const message of [none, known]) sendToLauncher(message);
+    if (hasStarted) for (const message of [none, known]) send(message);
     hasStarted = true;
   });
   return (ports, loopback) => {
     known = { kind: "published", ports: [...ports], loopbackPorts: [...loopback] };
-    sendToLauncher(known);
+    send(known);
   };
 }
 

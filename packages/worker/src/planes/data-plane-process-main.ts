@@ -9,7 +9,11 @@ import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { decodeWith } from "@skein/common/schema";
 import { releaseBallast, useBallast } from "@skein/common/system/fs/ballast";
-import type { MessageFromDataPlane, MessageToDataPlaneHost } from "../dataplane/protocol.ts";
+import type {
+  HandedSocket,
+  MessageFromDataPlane,
+  MessageToDataPlaneHost,
+} from "../dataplane/protocol.ts";
 import { DataPlaneReportCache } from "../dataplane/replay-state.ts";
 import {
   type AttachMessage,
@@ -78,12 +82,12 @@ class DataPlaneProgram {
       return this.#predecessor.loaded();
     }
     void this.#begin();
-    process.on("message", ({ publishedPort }: { publishedPort?: number }, handle: unknown) => {
-      if (publishedPort === undefined) return this.#handle({ kind: "withdraw" });
+    process.on("message", (message: HandedSocket | { kind: "withdraw" }, handle: unknown) => {
+      if (message.kind === "withdraw") return this.#handle(message);
       // A raw handle, for which Node has no type.
       const socket = handle as RawSocketHandle;
       handed.keep(socket);
-      this.#handle({ kind: "handed-port", publishedPort, fd: socket.fd });
+      this.#handle({ fd: socket.fd, ...message });
     });
   }
 

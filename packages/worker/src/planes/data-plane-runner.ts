@@ -15,6 +15,7 @@ import { killProcess } from "@skein/common/system/process/kill";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { DataPlaneChannel } from "../agent/worker.ts";
 import type {
+  HandedSocket,
   MessageFromDataPlane,
   MessageToDataPlaneHost,
   SiteAnswer,
@@ -92,8 +93,9 @@ export abstract class DataPlaneRunner implements DataPlaneChannel {
   protected abstract sample(): ThreadSample | undefined;
   protected abstract kill(id: number): void;
   abstract post(message: MessageToDataPlaneHost): void;
-  /** A listening socket of 127.0.0.1, handed over by the launcher of a local cluster. */
-  abstract handOverSocket(publishedPort: number, handle: RawSocketHandle): void;
+  /** Passes on a socket from the launcher of a local cluster, or closes it if it cannot. */
+  abstract handOverSocket(socket: HandedSocket, handle: RawSocketHandle): void;
+  abstract takesSockets(): boolean;
   /** With `keep`, tasks keep running, and a data plane process keeps serving them. */
   abstract close(keep: boolean): Promise<void>;
 
@@ -258,9 +260,13 @@ class DataPlaneThread extends DataPlaneRunner {
     return thread;
   }
 
-  handOverSocket(publishedPort: number, handle: RawSocketHandle): void {
+  handOverSocket(socket: HandedSocket, handle: RawSocketHandle): void {
     handed.keep(handle);
-    this.post({ kind: "handed-port", publishedPort, fd: handle.fd });
+    this.post({ fd: handle.fd, ...socket });
+  }
+
+  takesSockets(): boolean {
+    return true;
   }
 
   /** Ignores `keep`, because the thread ends with the worker in any case. */
@@ -328,26 +334,30 @@ class DataPlaneProcess extends DataPlaneRunner {
   }
 
   post(message: MessageToDataPlaneHost): void {
-    if (message.kind === "withdraw") return this.#withdraw();
+    if (message.kind === "withdraw") return this.#withdraw(message);
     this.#sent.record(message);
     this.#link?.send(message);
   }
 
   /** It stays in order with the sockets. A process that could not get them back keeps them. */
-  #withdraw(): void {
-    if (this.#child?.connected) this.#child.send({}, () => undefined);
-    else this.emit({ kind: "withdrawn" });
+  #withdraw(message: Extract<MessageToDataPlaneHost, { kind: "withdraw" }>): void {
+    if (this.#child?.connected) this.#child.send(message, () => undefined);
+    else if (message.ports === undefined) this.emit({ kind: "withdrawn" });
   }
 
   /**
    * Sockets go only to a process that this agent started. One from a previous agent has them
    * already, or does without, and leaves those ports to the other nodes.
    */
-  handOverSocket(publishedPort: number, handle: RawSocketHandle): void {
+  takesSockets(): boolean {
+    return this.#child?.connected === true;
+  }
+
+  handOverSocket(socket: HandedSocket, handle: RawSocketHandle): void {
     const close = (): void => handle.close();
-    if (this.#child?.connected !== true) return close();
+    if (!this.takesSockets()) return close();
     // The cast: raw handles have no type, and `send` takes them.
-    this.#child.send({ publishedPort }, handle as never, {}, close);
+    this.#child?.send(socket, handle as never, {}, close);
   }
 
   protected ping(): void {

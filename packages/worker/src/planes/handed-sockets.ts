@@ -7,6 +7,8 @@ import { closeSync, openSync } from "node:fs";
 
 /** How often the handles of closed sockets are released. */
 const HANDLE_RELEASE_MS = 60_000;
+/** They are also released after this many new ones, since each handed connection leaves one. */
+const HANDLES_PER_RELEASE = 1024;
 
 /** Node's internal socket handle, which has no published type. */
 export interface RawSocketHandle {
@@ -16,13 +18,16 @@ export interface RawSocketHandle {
 
 export class HandedSockets {
   /** By descriptor. All but the newest handle of a number belong to closed sockets. */
-  readonly #handles = new Map<number, readonly RawSocketHandle[]>();
-  #hasTimer = false;
+  readonly #handles = new Map<number, RawSocketHandle[]>();
+  #kept = 0;
 
   keep(handle: RawSocketHandle): void {
-    this.#handles.set(handle.fd, [...(this.#handles.get(handle.fd) ?? []), handle]);
-    if (!this.#hasTimer) setInterval(() => this.releaseClosed(), HANDLE_RELEASE_MS).unref();
-    this.#hasTimer = true;
+    const handles = this.#handles.get(handle.fd) ?? [];
+    handles.push(handle);
+    this.#handles.set(handle.fd, handles);
+    this.#kept += 1;
+    if (this.#kept === 1) setInterval(() => this.releaseClosed(), HANDLE_RELEASE_MS).unref();
+    if (this.#kept % HANDLES_PER_RELEASE === 0) this.releaseClosed();
   }
 
   /** `open` returns the lowest free number, so it finds every free one up to the highest handle. */
@@ -43,9 +48,8 @@ export class HandedSockets {
   }
 
   #take(fd: number): RawSocketHandle | undefined {
-    const [handle, ...others] = this.#handles.get(fd) ?? [];
-    if (others.length === 0) this.#handles.delete(fd);
-    else this.#handles.set(fd, others);
-    return handle;
+    const handles = this.#handles.get(fd) ?? [];
+    if (handles.length <= 1) this.#handles.delete(fd);
+    return handles.shift();
   }
 }

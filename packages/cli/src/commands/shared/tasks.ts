@@ -7,6 +7,7 @@ import { hasMessageCode } from "@skein/common/model/message-codes";
 import { type Command, Option } from "commander";
 import type { ApiClient } from "../../api/client.ts";
 import { tryCallRoute } from "../../api/typed-call.ts";
+import { fetchReplicasOfApi, type LocalReplica } from "../../local/replica-addresses.ts";
 import { formatAge } from "../../output/age.ts";
 import { compareNames } from "../../output/order.ts";
 import { listRecoveries } from "../resource/volume-set-text.ts";
@@ -45,6 +46,11 @@ export function addListFlags<T extends Command>(command: T): T {
 }
 
 const HEADINGS = ["ID", "NAME", "NODE", "DESIRED STATE", "CURRENT STATE", "ERROR"];
+/** The addresses in one row of the table, without `--no-trunc`. A service may publish a range. */
+const SHOWN_ADDRESSES_MAX = 3;
+
+/** The addresses of the replicas of a local cluster, by the ID of the task that they lead to. */
+type TaskAddresses = ReadonlyMap<string, LocalReplica["addresses"]>;
 
 /** `skein service ps` and `skein node ps`. */
 export async function printTasksByOwner(
@@ -92,9 +98,10 @@ export async function printTaskTable(
   const what = "list tasks";
   const allFilters = [...filters, ...(flags.filter ?? [])];
   if (flags.json === true && flags.at === undefined) {
-    return printJson(
-      await callRoute(api, "GET /tasks", what, { query: buildFilterQuery(allFilters, what) }),
-    );
+    const query = buildFilterQuery(allFilters, what);
+    const found = await callRoute(api, "GET /tasks", what, { query });
+    const addresses = await fetchTaskAddresses(api);
+    return printJson(found.map((task) => withAddresses(task, addresses)));
   }
   const tasks =
     flags.at === undefined
@@ -118,13 +125,39 @@ export async function printTaskTable(
     const id = task.ID;
     return [flags.trunc === false ? id : id.slice(0, 12), shown, names.node(task), ...state(task)];
   });
-  printTable(HEADINGS, rows);
+  const addresses: TaskAddresses =
+    flags.at === undefined ? await fetchTaskAddresses(api) : new Map();
+  const cells = sorted.map(({ ID }) => formatAddresses(addresses.get(ID) ?? [], flags));
+  if (cells.every((cell) => cell === "")) printTable(HEADINGS, rows);
+  else
+    printTable(
+      [...HEADINGS, "ADDRESS"],
+      rows.map((row, at) => [...row, cells[at] ?? ""]),
+    );
   const troubled = sorted.filter(
     (task) => task.DesiredState === "running" && (task.Status.Err || names.isNodeDown(task)),
   );
   if (troubled.length > 0 && flags.at === undefined) {
     await printRecoveries(api, troubled.map(names.task));
   }
+}
+
+async function fetchTaskAddresses(api: ApiClient): Promise<TaskAddresses> {
+  const replicas = await fetchReplicasOfApi(api);
+  return new Map(replicas.map(({ taskId, addresses }) => [taskId, addresses]));
+}
+
+function withAddresses(task: ApiTask, addresses: TaskAddresses): object {
+  const ReplicaAddresses = addresses
+    .get(task.ID)
+    ?.map(({ publishedPort, address }) => ({ PublishedPort: publishedPort, Address: address }));
+  return ReplicaAddresses === undefined ? task : { ...task, ReplicaAddresses };
+}
+
+function formatAddresses(addresses: LocalReplica["addresses"], { trunc }: ListFlags): string {
+  const all = addresses.map(({ address }) => address);
+  const isWhole = trunc === false || all.length <= SHOWN_ADDRESSES_MAX;
+  return (isWhole ? all : [...all.slice(0, SHOWN_ADDRESSES_MAX), "…"]).join(",");
 }
 
 /** A task's stored error cannot have the age of a snapshot. Prints nothing if the request fails. */

@@ -72,19 +72,22 @@ export class AdmissionTicket {
   readonly #admission: BufferAdmission;
   readonly #buffers: BufferBudget;
   readonly #application: Application;
+  /** One replica's absence says nothing about its port, so a pinned request is not watched. */
+  readonly #watch: Application["watch"];
   #cancelWait: (() => void) | undefined;
   /** Set while the pacer knows the request. */
   #burst: Burst | undefined;
   #isClosed = false;
 
   constructor(admission: BufferAdmission, application: Application) {
-    const { publishedPort, request } = application.input;
+    const { publishedPort, request, pinnedTo } = application.input;
     this.#admission = admission;
     this.#buffers = admission.deps.buffers;
     this.#application = application;
     this.route = admission.deps.findRoute(publishedPort, request);
     this.service = this.route?.serviceName ?? "";
-    if (this.route !== undefined) application.watch?.routed(this.route.key);
+    this.#watch = pinnedTo === undefined ? application.watch : undefined;
+    if (this.route !== undefined) this.#watch?.routed(this.route.key);
   }
 
   get allowance(): Allowance {
@@ -147,9 +150,8 @@ export class AdmissionTicket {
   }
 
   #ask(): void {
-    const { watch, input } = this.#application;
-    if (this.route !== undefined) watch?.asked(this.route.key);
-    this.#admission.deps.submit(input);
+    if (this.route !== undefined) this.#watch?.asked(this.route.key);
+    this.#admission.deps.submit(this.#application.input);
   }
 
   #pace(): void {

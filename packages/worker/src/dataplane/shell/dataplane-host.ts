@@ -162,6 +162,7 @@ export class DataPlaneHost {
       passwords: new PasswordThread(files, passwordProgram),
       stateDirectory,
       findRoute: (port, request) => this.#plane.findRoute(port, request),
+      acceptsRequests: (task) => this.#plane.acceptsRequests(task),
       monitor,
       reportFailing: (services) => post({ kind: "fault", name: "requests", services }),
       ...files,
@@ -205,7 +206,8 @@ export class DataPlaneHost {
     if (message.kind === "certificate") return this.#ingress.certificate(message);
     if (message.kind === "hosts") this.#clients.setNodes(message.hosts);
     if (message.kind === "task-gone") this.#probes.forget(message.taskId);
-    if (message.kind === "withdraw")
+    if (message.kind === "handed-connection") return this.#ingress.adoptConnection(message);
+    if (message.kind === "withdraw" && message.ports === undefined)
       void this.#ingress.drainHanded().then(() => this.#options.post({ kind: "withdrawn" }));
     this.#overlay?.handle(message);
     this.#addresses.handle(message);

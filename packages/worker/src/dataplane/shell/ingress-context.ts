@@ -40,6 +40,7 @@ export interface IngressDeps extends LoadShedderDeps {
   readonly dialer: StreamDialer;
   readonly buffers: BufferBudget;
   readonly findRoute: DataPlane["findRoute"];
+  readonly acceptsRequests: DataPlane["acceptsRequests"];
   readonly clients: ClusterClients;
   readonly passwords: PasswordChecker;
   readonly log: Log;

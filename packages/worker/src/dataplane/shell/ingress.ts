@@ -26,6 +26,7 @@ import {
 } from "../http/request-metrics.ts";
 import { IdMap } from "../id-map.ts";
 import { IngressPolicy } from "../ingress-policy.ts";
+import type { MessageToDataPlane } from "../protocol.ts";
 import type { ServerAddress } from "../proxy-header.ts";
 import type { PublishedSocketId } from "../published-ports.ts";
 import { BufferAdmission } from "./buffer-admission.ts";
@@ -40,6 +41,7 @@ import { RequestGate } from "./passwords/request-gate.ts";
 import { ProxyHeaderReader } from "./proxy-header-reader.ts";
 import { SharedRoundRobinCounter } from "./shared-counter.ts";
 import { type Conn, EMPTY, type TcpListener } from "./sockets/conn.ts";
+import { openAcceptedSocket } from "./sockets/socket-tcp.ts";
 import { TcpConnection } from "./tcp-connection.ts";
 import { TlsPorts } from "./tls/tls-ports.ts";
 import { UdpPorts } from "./udp-ports.ts";
@@ -48,6 +50,8 @@ import { type BackendRequester, HttpConnectionPool } from "./upstream.ts";
 const TICK_MS = 1000;
 /** An injected fault waits this long for the clients of withdrawn sockets. */
 const DRAIN_POLL = { timeoutMs: 2000, intervalMs: 25 };
+
+type HandedConnection = Extract<MessageToDataPlane, { kind: "handed-connection" }>;
 
 export class Ingress {
   readonly policy: IngressPolicy;
@@ -220,12 +224,9 @@ export class Ingress {
 
   /** Serves a listening socket that the launcher bound; it is ours from here on. */
   adopt(publishedPort: number, fd: number): void {
-    const { address, roundRobinPath, log, submit } = this.#deps;
+    const { address, log, submit } = this.#deps;
     const server = { address, port: publishedPort, withdrawn: this.#withdrawn };
-    const shared =
-      roundRobinPath === undefined
-        ? undefined
-        : new SharedRoundRobinCounter(`${roundRobinPath}${publishedPort}`);
+    const shared = this.#openCounter(publishedPort);
     const listening = this.#deps.tcp.listen(
       { fd },
       {
@@ -244,6 +245,32 @@ export class Ingress {
         shared?.close();
       },
     });
+  }
+
+  /** Serves a client that the launcher accepted. It passes the same checks as any other. */
+  adoptConnection({ publishedPort: port, fd, pinnedTo }: HandedConnection): void {
+    if (this.#isRetired) return this.drop(fd);
+    const { address, acceptsRequests, submit } = this.#deps;
+    const conn = openAcceptedSocket(fd);
+    if (pinnedTo !== undefined) {
+      // A partition does not send such a client away. The end of its task does.
+      const withdrawn = {
+        get at(): number | undefined {
+          return acceptsRequests(pinnedTo) ? undefined : -Infinity;
+        },
+      };
+      return this.#accepted({ address, port, withdrawn, pinnedTo }, conn);
+    }
+
+    const shared = this.#openCounter(port);
+    if (shared !== undefined) submit({ kind: "turn", publishedPort: port, turn: shared.next() });
+    shared?.close();
+    this.#accepted({ address, port, withdrawn: this.#withdrawn }, conn);
+  }
+
+  #openCounter(publishedPort: number): SharedRoundRobinCounter | undefined {
+    const path = this.#deps.roundRobinPath;
+    return path === undefined ? undefined : new SharedRoundRobinCounter(`${path}${publishedPort}`);
   }
 
   closeHanded(publishedPort: number): void {

@@ -203,7 +203,8 @@ export class TcpConnection implements BackendRequester, IngressClient {
     const refused = this.#findRefusal();
     if (refused !== undefined) return this.#refuse(refused.service, refused.refusal);
 
-    const request = { kind: "asked", id: this.#id, publishedPort: this.server.port } as const;
+    const { port: publishedPort, pinnedTo } = this.server;
+    const request = { kind: "asked", id: this.#id, publishedPort, pinnedTo } as const;
     const { admission, choosesBySource } = this.#context;
     this.#ticket = new AdmissionTicket(admission, {
       input: choosesBySource() ? { ...request, source: this.#peer().address } : request,

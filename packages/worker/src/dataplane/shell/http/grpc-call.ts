@@ -158,8 +158,9 @@ export class GrpcCall implements BackendRequester {
     const { head, server } = this.#request;
     const source = this.#origin.client.address;
     const client = { request: head, source, cookies: head.fields.cookies, isChecked: true };
+    const { port: publishedPort, pinnedTo } = server;
     this.#ticket = new AdmissionTicket(this.#context.admission, {
-      input: { kind: "asked", id: this.#id, publishedPort: server.port, ...client },
+      input: { kind: "asked", id: this.#id, publishedPort, pinnedTo, ...client },
       applicant: this,
       watch: this.#watch,
       meter: this.#meter,

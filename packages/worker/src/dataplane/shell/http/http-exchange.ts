@@ -170,6 +170,7 @@ export class HttpExchange implements BackendRequester, ConnEvents {
       source: this.origin.client.address,
       cookies: fields.cookies,
       isChecked: !mayHideRequests(this.head),
+      pinnedTo: server.pinnedTo,
     } as const;
     this.#ticket = new AdmissionTicket(context.admission, {
       input,
@@ -374,9 +375,9 @@ export class HttpExchange implements BackendRequester, ConnEvents {
 
   /** A page of one version names files that the other lacks. The request keeps its route. */
   #maybeAskOtherVersion(response: ResponseHead): boolean {
-    const { context } = this.#owner;
+    const { context, server } = this.#owner;
     if (this.#hasMissed || !context.hasTwoVersions(this.service)) return false;
-    if (!isMissingAsset(this.head, response)) return false;
+    if (server.pinnedTo !== undefined || !isMissingAsset(this.head, response)) return false;
 
     this.#hasMissed = true;
     this.#leaveTask();

@@ -1,5 +1,5 @@
 /** TCP over `net.Socket`: the fallback when raw handles are unavailable. */
-import { connect, createServer, type Socket } from "node:net";
+import { connect, createServer, Socket } from "node:net";
 import { KEEP_ALIVE_AFTER_MS, LISTEN_BACKLOG_MAX } from "../../../limits.ts";
 import { BufferMeter } from "../../../pools/shell/buffer-budget.ts";
 import {
@@ -46,6 +46,14 @@ export const socketTcp: TcpBackend = {
     return { close: () => void server.close() };
   },
 };
+
+/** Takes the descriptor of a connection that another process has accepted, and has not read. */
+export function openAcceptedSocket(fd: number): Conn {
+  // The types omit `pauseOnCreate`, although `net` creates its own sockets with it.
+  const options = { fd, allowHalfOpen: true, pauseOnCreate: true };
+  const socket = new Socket(options).setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_AFTER_MS);
+  return new SocketConn(socket);
+}
 
 export class SocketConn implements Conn {
   readonly meter = new BufferMeter();

@@ -1,0 +1,76 @@
+/** Finds the command that has opened a connection from this machine. It reads /proc. */
+import type { Socket } from "node:net";
+import { parseTcpTable } from "@skein/common/proc-net";
+import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
+import { listPids, readProcessStat } from "@skein/common/system/process/process-stat";
+import { listSocketInodes } from "@skein/common/system/process/socket-owner";
+
+/** A reused pid could make a process its own ancestor. */
+const ANCESTORS_MAX = 64;
+/** Java connects to IPv4 addresses from IPv6 sockets. A table that changes may skip a row. */
+const TABLES = ["/proc/net/tcp", "/proc/net/tcp6", "/proc/net/tcp"];
+
+export type ClientEnds = Pick<
+  Socket,
+  "localAddress" | "localPort" | "remoteAddress" | "remotePort"
+>;
+
+/** The pid of a command's first process, `other`, or `unknown` if the client has closed already. */
+export type ClientOwner = number | "other" | "unknown";
+
+export class ClientSessions {
+  /** Each process as it was first seen, so an orphan keeps its parent. */
+  #processes = new Map<number, { readonly parent: number; readonly session: number }>();
+
+  /** A command has the processes of its leader's session, and all their descendants. */
+  findOwners(clients: readonly ClientEnds[], leaders: ReadonlySet<number>): readonly ClientOwner[] {
+    // A client that closes between the two reads must be missing from the second.
+    const owners = this.#indexSockets(leaders);
+    return findClientInodes(clients).map((inode) =>
+      inode === undefined ? "unknown" : (owners.get(inode) ?? "other"),
+    );
+  }
+
+  #indexSockets(leaders: ReadonlySet<number>): ReadonlyMap<number, number> {
+    const known = this.#processes;
+    this.#processes = new Map();
+    for (const pid of listPids()) {
+      const stat = known.get(pid) ?? readProcessStat(pid);
+      if (stat !== undefined) this.#processes.set(pid, stat);
+    }
+
+    const owners = new Map<number, number>();
+    for (const pid of this.#processes.keys()) {
+      const leader = this.#findLeader(pid, leaders);
+      if (leader === undefined) continue;
+      for (const inode of listSocketInodes(pid)) owners.set(inode, leader);
+    }
+    return owners;
+  }
+
+  #findLeader(first: number, leaders: ReadonlySet<number>): number | undefined {
+    let pid = first;
+    for (let depth = 0; depth < ANCESTORS_MAX; depth += 1) {
+      if (leaders.has(pid)) return pid;
+      const stat = this.#processes.get(pid);
+      if (stat === undefined) return undefined;
+      if (leaders.has(stat.session)) return stat.session;
+      pid = stat.parent;
+    }
+    return undefined;
+  }
+}
+
+/** The inode of the socket at the other end of each connection, if a process still has it. */
+function findClientInodes(clients: readonly ClientEnds[]): readonly (number | undefined)[] {
+  const keys = clients.map(
+    (ends) => `${ends.remoteAddress} ${ends.remotePort} ${ends.localAddress} ${ends.localPort}`,
+  );
+  const inodes = new Map<string, number>();
+  for (const path of TABLES) {
+    if (keys.every((key) => inodes.has(key))) break;
+    for (const { address, port, peer, inode } of parseTcpTable(readProcOrEmpty(path), "connected"))
+      inodes.set(`${address} ${port} ${peer.address} ${peer.port}`, inode);
+  }
+  return keys.map((key) => inodes.get(key));
+}
