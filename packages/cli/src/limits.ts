@@ -4,6 +4,8 @@
 export const LOCAL_CLUSTERS_MAX = 62;
 /** The most nodes in a local cluster: 127.0.k.1 to .250. The launcher listens on .254. */
 export const LOCAL_NODES_MAX = 250;
+/** The replicas' own addresses that are open at once. Each takes a descriptor of the launcher. */
+export const REPLICA_SOCKETS_MAX = 1024;
 /** `up` fails if the cluster is not ready in this time, and reports what is missing. */
 export const CLUSTER_READY_TIMEOUT_MS = 60_000;
 /** The pause between two polls while a command waits for local nodes. */

@@ -15,6 +15,7 @@ import { replaceFile } from "@skein/common/system/fs/replace-file";
 import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
 import type { ReplicaTask } from "@skein/common/wire/local-messages";
 import * as v from "valibot";
+import { REPLICA_SOCKETS_MAX } from "../limits.ts";
 import { compareNames } from "../output/order.ts";
 import { readTextFile } from "../read-text.ts";
 import type { ClusterFile } from "./cluster-file.ts";
@@ -25,9 +26,6 @@ import { bindLoopbackPort } from "./port-handover.ts";
 import type { LocalReplica } from "./replica-addresses.ts";
 import { chooseSlotTask } from "./replica-choice.ts";
 import { getReplicaService, ReplicaNumbers } from "./replica-numbers.ts";
-
-/** The addresses that are open at once. Each takes a descriptor, and a row of the socket table. */
-export const REPLICA_SOCKETS_MAX = 1024;
 
 const numbersSchema = v.array(v.tuple([text, count]));
 
