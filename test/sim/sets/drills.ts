@@ -158,7 +158,7 @@ export function bringBack(sim: SetWorld): void {
   const copies = sim.sets
     .filter(({ directories }) => !directories.some((one) => ledger.isReplaced(one)))
     .flatMap((set) => set.retired.map((copy) => ({ set, copy })))
-    .filter(({ copy }) => !copy.discard && !copy.discardFailure && !ledger.unfinished.has(copy.id))
+    .filter(({ copy }) => !copy.discard && !copy.discardFailure)
     .filter(({ set, copy }) => planReturn(sim, set, copy) !== undefined);
   if (copies.length === 0) return;
   const { set, copy } = random.pick(copies);
@@ -191,7 +191,11 @@ export function bringBack(sim: SetWorld): void {
 function planReturn(sim: SetWorld, set: VolumeSet, copy: RetiredCopy) {
   const { volumes, owner } = set;
   const subject = `the retired copy ${copy.id} of ${volumes}`;
-  assert(readRetiredCopy(sim.disk(copy.nodeName), copy) !== undefined, `${subject} is gone`);
+  if (readRetiredCopy(sim.disk(copy.nodeName), copy) === undefined) {
+    const breach = { kind: "a listed copy is not on its disk", id: copy.id } as const;
+    sim.excuses.require(breach, `${subject} is gone`);
+    return undefined;
+  }
   const context = { view: sim.history.view, wall: sim.wall, newId: () => sim.random.id() };
   const names = copy.standby?.volumes ?? copy.volumes.map(({ name }) => name);
   const [name] = names;

@@ -1,7 +1,7 @@
 /** For each excuse, a script that needs it. They run the real cluster under the usual checks. */
 import { must } from "@skein/common/assert";
 import type { ServiceSpec } from "@skein/common/model/service";
-import { planMove, planSnapshot } from "@skein/manager/leader/volumes/sets/requests";
+import { planCancel, planMove, planSnapshot } from "@skein/manager/leader/volumes/sets/requests";
 import type { ExcuseExample } from "../excuse-tests.ts";
 import { ScriptedUser } from "../volumes/scripted-user.ts";
 import { withSources } from "../volumes/specs.ts";
@@ -150,6 +150,20 @@ const olderDiskInTransfer = play((user) => {
   putService(sim, DB, { constraints: [ON_SSD], isLabeled: false });
   user.worker(1).startAll();
   user.until("the standby is deleted", () => standbys.size === 0);
+});
+
+const cancelledInstall = play((user) => {
+  const { sim } = user;
+  deploy(user, DB, { isLabeled: true });
+  sim.stalled.add("install");
+  const to = user.worker(2).config.nodeId;
+  request(user, "move", (context, selector) => planMove(context, selector, { to }));
+  user.until("the switch", () => findSet(sim, DB).operation?.phase === "installing");
+  request(user, "cancel", planCancel);
+  waitForOperation(user);
+  sim.stalled.clear();
+  sim.world.run(2000);
+  bringBack(sim);
 });
 
 const forcedMigration = play((user) => {
@@ -332,6 +346,7 @@ export const EXCUSE_EXAMPLES: Readonly<Record<ExcuseName, ExcuseExample>> = {
   "node removed before it reported": removedNode,
   "data is on an excluded node": excludedNodes,
   "machine joined again": removedNode,
+  "install was cancelled": cancelledInstall,
   "promotion would displace or split volumes": refusedCopy,
   "volume has left the set": splitSet,
   "label asks for the standby": excludedNodes,

@@ -41,6 +41,7 @@ interface Breaches {
     readonly node: Node;
   };
   readonly "a copy is not listed": { readonly machine: string };
+  readonly "a listed copy is not on its disk": { readonly id: string };
   readonly "a retired copy is refused": { readonly message: string };
   readonly "a retired volume does not return": { readonly set: VolumeSet; readonly name: string };
   readonly "a standby is on an excluded node": {
@@ -195,6 +196,13 @@ export const EXCUSES = [
     manual: quoteVolumes("until you discard that copy or remove its node."),
     applies: (breach, { removedMachines }) =>
       breach.kind === "a copy is not listed" && removedMachines.has(breach.machine),
+  },
+  {
+    name: "install was cancelled",
+    reason: "The leader lists both forms of the new copy, so that neither is left behind unseen.",
+    manual: quoteVolumes("Only one of the two has files."),
+    applies: (breach, { ledger }) =>
+      breach.kind === "a listed copy is not on its disk" && ledger.unfinished.has(breach.id),
   },
   {
     name: "promotion would displace or split volumes",

@@ -30,8 +30,7 @@
  * - What standby-checks.ts, start-checks.ts and restore-checks.ts list.
  * - After an owner reboots alone, a task with a standby does not start.
  *
- * excuses.ts has the exceptions. One check has a gap besides: a cancelled install lists the new
- * copy both as a standby and as directories, and only one of them exists (`Ledger.unfinished`).
+ * excuses.ts has the exceptions.
  */
 import { assert } from "@skein/common/assert";
 import { secretId } from "@skein/common/ids";

@@ -163,8 +163,10 @@ export const EXCUSES = [
   },
   {
     name: "retired copy was out of sight",
-    reason: "The cluster lists only retired copies that a node has. This one returns as a volume.",
-    manual: PRUNED,
+    reason: "The user had the cluster forget it. Prune deletes it only if no service names it.",
+    manual: quoteVolumes(
+      "If its directory was missing or its node was removed, it returns as an ordinary volume.",
+    ),
     applies: (breach) =>
       breach.kind === "a retired copy is pruned" && breach.retirement.wasOutOfSight,
   },
