@@ -307,11 +307,9 @@ describe("the dashboard of a local cluster", function () {
     expect(cluster.taskPids()).to.include.members([...before]);
   });
 
-  // SKEIN_LEARN=all plays every experiment, which takes about a minute.
-  for (const experiment of EXPERIMENTS) {
-    const { name } = experiment;
-    if (name !== "majority" && process.env["SKEIN_LEARN"] !== "all") continue;
-    it(`skein learn plays the experiment ${name}`, async () => {
+  // full/learn.long.test.ts plays every experiment.
+  for (const experiment of EXPERIMENTS.filter(({ name }) => name === "majority")) {
+    it(`skein learn plays the experiment ${experiment.name}`, async () => {
       await playExperiment((...args) => cluster.skein(...args), experiment);
       await page.shows("all nodes run", ({ nodes }) =>
         Object.values(nodes).every(({ local }) => local === "running"),
