@@ -16,9 +16,10 @@ import { getNodeDirectory } from "./paths.ts";
 import {
   isClusterProcess,
   killProcessTrees,
-  killTasks,
   listLiveNodePids,
   listProcessTrees,
+  type PreparedKill,
+  prepareTasksKill,
   signalTasks,
   waitForProcessExit,
 } from "./processes.ts";
@@ -33,18 +34,26 @@ export interface TargetNode {
 }
 
 /** Simulates the loss of a machine by killing its processes and tasks at once. */
-export async function killNode({ stateDir, node }: TargetNode): Promise<string> {
+export async function killNode(target: TargetNode): Promise<string> {
+  return prepareNodeKill(target)();
+}
+
+export function prepareNodeKill({ stateDir, node }: TargetNode): PreparedKill<string> {
   const pids = listLiveNodePids(stateDir, node);
   const trees = listProcessTrees(pids);
-  if (pids.length > 0) recordNodeState(stateDir, node.name, "killed");
-  for (const pid of pids) killProcess(pid, "SIGKILL");
-  const tasks = await killTasks(stateDir, [node]);
-  await killProcessTrees(trees);
-  await waitForProcessExit(pids); // Otherwise an immediate start would find them running.
-  removeTaskSecrets(node.id, { isEnd: false });
-  if (pids.length === 0 && tasks === 0) return `${node.name} was not running`;
-  const counts = `${formatProcesses(pids.length)}, ${formatProcesses(tasks)} of its tasks`;
-  return `killed ${node.name} (${counts})`;
+  const killTasks = prepareTasksKill(stateDir, [node]);
+
+  return async () => {
+    if (pids.length > 0) recordNodeState(stateDir, node.name, "killed");
+    for (const pid of pids) killProcess(pid, "SIGKILL");
+    const tasks = await killTasks();
+    await killProcessTrees(trees);
+    await waitForProcessExit(pids); // Otherwise an immediate start would find them running.
+    removeTaskSecrets(node.id, { isEnd: false });
+    if (pids.length === 0 && tasks === 0) return `${node.name} was not running`;
+    const counts = `${formatProcesses(pids.length)}, ${formatProcesses(tasks)} of its tasks`;
+    return `killed ${node.name} (${counts})`;
+  };
 }
 
 export function formatProcesses(count: number): string {

@@ -36,6 +36,9 @@ const KILLED_POLL_MS = 2;
 /** Scans for the processes of a task, which may fork while they are being signalled. */
 const SIGNAL_ROUNDS_MAX = 10;
 
+/** Kills processes that have already been found, and resolves once they have exited. */
+export type PreparedKill<T> = () => Promise<T>;
+
 type FaultSignal = "SIGKILL" | "SIGSTOP" | "SIGCONT";
 type NamedNode = Pick<LocalClusterNode, "id" | "name">;
 
@@ -86,7 +89,8 @@ export function listProcessTrees(pids: readonly number[]): readonly ProcessStat[
 
 /** Kills those that still live, and what they have started since they were listed. */
 export async function killProcessTrees(listed: readonly ProcessStat[]): Promise<void> {
-  await killSelected(() => ({ tasks: [], marks: [], processes: listed }));
+  const kill = prepareKill(() => ({ tasks: [], marks: [], processes: listed }));
+  await kill();
 }
 
 interface ProcessSelection {
@@ -136,11 +140,15 @@ function parseTaskId(mark: string): readonly string[] {
 }
 
 /** Repeats until a scan finds no new process. Returns those that got the signal. */
-function signalSelected(select: () => ProcessSelection, signal: FaultSignal): readonly number[] {
+function signalSelected(
+  select: () => ProcessSelection,
+  signal: FaultSignal,
+  listed: readonly number[] = listSelected(select()),
+): readonly number[] {
   const seen = new Set<number>();
   const signalled: number[] = [];
+  let pids = listed;
   for (let round = 0; round < SIGNAL_ROUNDS_MAX; round += 1) {
-    const pids = listSelected(select(), seen).filter((pid) => !seen.has(pid));
     for (const pid of pids) {
       seen.add(pid);
       // Once a task's first process has died, its node may kill the others sooner.
@@ -148,15 +156,21 @@ function signalSelected(select: () => ProcessSelection, signal: FaultSignal): re
       if (isHit) signalled.push(pid);
     }
     // What a resumed process starts is already running.
-    if (pids.length === 0 || signal === "SIGCONT") break;
+    if (signal === "SIGCONT") break;
+    pids = listSelected(select(), seen).filter((pid) => !seen.has(pid));
+    if (pids.length === 0) break;
   }
   return signalled;
 }
 
-async function killSelected(select: () => ProcessSelection): Promise<number> {
-  const pids = signalSelected(select, "SIGKILL");
-  await waitForProcessExit(pids);
-  return pids.length;
+/** Scans now, so that the kill itself is instant. It must follow within a moment. */
+function prepareKill(select: () => ProcessSelection): PreparedKill<number> {
+  const listed = listSelected(select());
+  return async () => {
+    const pids = signalSelected(select, "SIGKILL", listed);
+    await waitForProcessExit(pids);
+    return pids.length;
+  };
 }
 
 export function listTaskPids(stateDir: string, nodes: readonly NamedNode[]): readonly number[] {
@@ -170,7 +184,14 @@ export function signalTasks(stateDir: string, node: NamedNode, signal: FaultSign
 
 /** Kills all task processes of these nodes, and returns how many there were. */
 export function killTasks(stateDir: string, nodes: readonly NamedNode[]): Promise<number> {
-  return killSelected(() => selectTasks(stateDir, nodes));
+  return prepareTasksKill(stateDir, nodes)();
+}
+
+export function prepareTasksKill(
+  stateDir: string,
+  nodes: readonly NamedNode[],
+): PreparedKill<number> {
+  return prepareKill(() => selectTasks(stateDir, nodes));
 }
 
 export function listRunningTasks(stateDir: string, node: NamedNode): readonly RecordedTask[] {
@@ -181,7 +202,11 @@ export function listRunningTasks(stateDir: string, node: NamedNode): readonly Re
 
 /** Kills all processes of one task, and returns how many there were. */
 export function killTask(task: RecordedTask): Promise<number> {
-  return killSelected(() => selectTask(task));
+  return prepareTaskKill(task)();
+}
+
+export function prepareTaskKill(task: RecordedTask): PreparedKill<number> {
+  return prepareKill(() => selectTask(task));
 }
 
 /** Signals all processes of one task, and returns them. */

@@ -5,8 +5,13 @@ import { pollUntil } from "@skein/common/system/poll";
 import { killProcess } from "@skein/common/system/process/kill";
 import { findManagerPid } from "../../local/cluster-file.ts";
 import { recordNodeState } from "../../local/fault-record.ts";
-import { killNode, pauseNode, resumeNode, startNode } from "../../local/nodes.ts";
-import { killTask, listRunningTasks, waitForProcessExit } from "../../local/processes.ts";
+import { pauseNode, prepareNodeKill, resumeNode, startNode } from "../../local/nodes.ts";
+import {
+  listRunningTasks,
+  type PreparedKill,
+  prepareTaskKill,
+  waitForProcessExit,
+} from "../../local/processes.ts";
 import { listJoinedNodes } from "../local/joined-nodes.ts";
 import { setLinkFaults } from "../local/links.ts";
 import { callLauncher, loadCluster } from "../local/target-cluster.ts";
@@ -16,6 +21,11 @@ import { CommandError, orFail, printNotice } from "../shared/target.ts";
 import { type PlannedFault } from "./plan.ts";
 import type { ChaosCluster } from "./view.ts";
 
+export interface InjectionTarget extends ChaosCluster {
+  /** Delays the kill of a task or a node. */
+  readonly waitToKill?: (() => Promise<void>) | undefined;
+}
+
 interface FaultActions {
   inject(): Promise<unknown>;
   /** Absent if the cluster repairs the fault by itself. */
@@ -24,7 +34,7 @@ interface FaultActions {
 
 /** The fault lasts as long as `observe` runs. The `active` ones began before, and end after it. */
 export async function withFault<T>(
-  cluster: ChaosCluster,
+  cluster: InjectionTarget,
   fault: PlannedFault,
   observe: () => Promise<T>,
   active: readonly PlannedFault[] = [],
@@ -40,7 +50,7 @@ export async function withFault<T>(
 }
 
 function createActions(
-  { api, stateDir, what }: ChaosCluster,
+  { api, stateDir, what, waitToKill }: InjectionTarget,
   fault: PlannedFault,
   active: readonly PlannedFault[],
 ): FaultActions {
@@ -69,10 +79,10 @@ function createActions(
   switch (kind) {
     case "kill-task": {
       const task = findTaskProcess({ stateDir, what }, fault);
-      return { inject: () => killTask(orGone(task)) };
+      return { inject: () => killInTime(prepareTaskKill(orGone(task)), waitToKill) };
     }
     case "kill-node":
-      return { inject: () => killNode(local), undo: start };
+      return { inject: () => killInTime(prepareNodeKill(local), waitToKill), undo: start };
     case "kill-leader": {
       const pid = orGone(findManagerPid(stateDir, target));
       const inject = async () => {
@@ -101,6 +111,11 @@ function createActions(
         undo: () => callLauncher(stateDir, { do: "cut", groups: [] }, "heal the network"),
       };
   }
+}
+
+async function killInTime(kill: PreparedKill<unknown>, wait?: () => Promise<void>): Promise<void> {
+  await wait?.();
+  await kill();
 }
 
 /** Undefined while the fault's task is starting, and once it has ended. */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fail, type Result } from "@skein/common/result";
 import { CommandError } from "../shared/target.ts";
 import type { ExitWatcher } from "./exits.ts";
-import { findTaskProcess, withFault } from "./inject.ts";
+import { findTaskProcess, type InjectionTarget, withFault } from "./inject.ts";
 import type { Overlap } from "./outcome.ts";
 import type { RunProgress } from "./output/progress.ts";
 import { type ChaosView, type Fault, type Hazard, type PlannedFault, planFault } from "./plan.ts";
@@ -16,7 +16,7 @@ export interface PlannedRound extends Round {
   readonly view: ChaosView;
 }
 
-export interface FaultTarget extends ChaosCluster {
+export interface FaultTarget extends InjectionTarget {
   readonly exits: ExitWatcher;
   readonly progress: RunProgress;
 }

@@ -1,6 +1,7 @@
 /** Watches the app: first without a fault, then through one fault and the recovery from it. */
 import { listLostFiles, readTaskChanges, type TaskChanges } from "../../local/changed-files.ts";
 import { loadCluster } from "../local/target-cluster.ts";
+import { waitForAcknowledgement } from "./acknowledgement.ts";
 import { findBaselineFlaw, mergeWriteChecks, type WriteCheck } from "./comparison.ts";
 import { createBaselineError } from "./find-pages.ts";
 import { pollCluster } from "./inject.ts";
@@ -89,7 +90,8 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
   const observed = await withProbe(app.probe, async (samples) => {
     const watcher = new RecoveryWatcher(app, samples, slowMs);
     if (app.probe.ledger) await pollCluster(app, () => false, LEAD_IN_MS);
-    const [hasFailedOver, overlaps] = await injectRound(app, round, () =>
+    const waitToKill = app.probe.ledger && (() => waitForAcknowledgement(samples));
+    const [hasFailedOver, overlaps] = await injectRound({ ...app, waitToKill }, round, () =>
       watcher.outlast(round, tasks),
     );
 
