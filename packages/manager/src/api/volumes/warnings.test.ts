@@ -84,9 +84,24 @@ describe("a deployment beside a service with a volume", () => {
     expect(warn([mounting("web", "files", { replicas: 2 })])).to.deep.equal([]);
   });
 
-  it("gives the label that keeps replicas with one copy, and its risk", () => {
-    const [warning] = warn([mounting("a", "uploads", { replicas: 2 })]);
-    expect(warning).to.match(/separate directory.*volumes=shared.*unsafe for databases/);
+  it("warns once of replicas that write, and never advises them to share a directory", () => {
+    const warnings = warn([mounting("kv", "members", { replicas: 3 })]);
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.match(/each node has its own volume members.*max-per-node 1/);
+    expect(warnings[0]).not.to.include("volumes=shared");
+
+    const ports = [{ protocol: "tcp", targetPort: 1, publishedPort: 1, mode: "host" }] as const;
+    const limited = mounting("kv", "members", { replicas: 3, task: { maxReplicasPerNode: 1 } });
+    for (const spec of [limited, { ...mounting("kv", "members", { replicas: 3 }), ports }]) {
+      expect(warn([spec])).to.deep.equal([
+        "volume members is a separate directory on each node, because kv has several replicas",
+      ]);
+    }
+  });
+
+  it("gives replicas that only read the label that keeps them with one copy", () => {
+    const [warning] = warn([mounting("a", "uploads:ro", { replicas: 2 })]);
+    expect(warning).to.match(/separate directory.*volumes=shared/);
     expect(warn([mounting("a", "uploads", { replicas: 2, ...SHARED })])).to.deep.equal([]);
   });
 

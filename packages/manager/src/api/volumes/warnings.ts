@@ -21,7 +21,10 @@ import { listSnapshotWarnings } from "./snapshot-rules.ts";
 const ALLOW = "If that is safe for its files, add the service label skein.update.volumes=shared";
 const SHARE =
   ". To keep them with one copy, add the service label skein.update.volumes=shared before you " +
-  "add replicas. That is unsafe for databases";
+  "add replicas";
+const SEPARATE =
+  "To give each replica its own, add --replicas-max-per-node 1, or max_replicas_per_node: 1 in " +
+  'a Compose file. For common files such as uploads, see "Shared volumes" in the manual';
 
 export function describeOverlap({ update, rollback, task }: ServiceSpec): string {
   const isUpdate = update !== undefined && update.order !== "stop-first";
@@ -60,10 +63,10 @@ export function listSharingWarnings(
     const cause = explainSeveralCopies(view, users);
     const isNew = cause !== undefined && explainSeveralCopies(view, old) === undefined;
     const known = listSecondWriters(name, old);
-    return [
-      ...(isNew ? [`volume ${name} is a separate directory on each node, because ${cause}`] : []),
-      ...listSecondWriters(name, users).filter((warning) => !known.includes(warning)),
-    ];
+    const writers = listSecondWriters(name, users).filter((warning) => !known.includes(warning));
+    const isSaid = users.some((spec) => writers.includes(describeReplicas(spec, name)));
+    if (!isNew || isSaid) return writers;
+    return [`volume ${name} is a separate directory on each node, because ${cause}`, ...writers];
   });
   return [...sharing, ...written.flatMap((spec) => listSnapshotWarnings(view, spec))];
 }
@@ -97,8 +100,10 @@ export function explainSeveralCopies(
     if (spec.mode.kind.startsWith("global")) return `${spec.name} runs on every node`;
     if (countReplicas(spec) <= 1) continue;
     const mayShare = isPinnedToVolumes(spec) && mayShareCopies(view, spec);
-    if (!mayShare || !keepsReplicasTogether(view, spec))
-      return `${spec.name} has several replicas${mayShare ? SHARE : ""}`;
+    if (mayShare && keepsReplicasTogether(view, spec)) continue;
+    // Only readers get this advice. Writers may be the members of a database.
+    const advice = mayShare && !needsExclusiveVolumes(spec) ? SHARE : "";
+    return `${spec.name} has several replicas${advice}`;
   }
   const [first, ...others] = eligible.filter(({ size }) => size > 0);
   if (!first || [...first].some((node) => others.every((nodes) => nodes.has(node)))) {
@@ -126,14 +131,24 @@ function listSecondWriters(name: string, users: readonly ServiceSpec[]): readonl
     );
   const risk = `volume ${name} at once, which damages a database. ${ALLOW}`;
   return writers.flatMap((spec, at) => {
-    const count = countReplicas(spec);
-    if (count > 1 && spec.task.maxReplicasPerNode !== 1) {
-      return `service ${spec.name} has ${count} replicas, and those on one node write to ${risk}`;
-    }
+    if (mayShareNode(spec)) return describeReplicas(spec, name);
     const same = writers.slice(0, at).find((other) => isSameProgram(spec, other));
     if (same === undefined || (isJob(same.mode) && isJob(spec.mode))) return [];
     return `${spec.name} runs the same program as ${same.name}, and both write to ${risk}`;
   });
+}
+
+function mayShareNode(spec: ServiceSpec): boolean {
+  const hasNodePort = spec.ports.some((port) => port.mode === "host" && port.publishedPort > 0);
+  return countReplicas(spec) > 1 && spec.task.maxReplicasPerNode !== 1 && !hasNodePort;
+}
+
+function describeReplicas(spec: ServiceSpec, volume: string): string {
+  return (
+    `service ${spec.name} has ${countReplicas(spec)} replicas, and each node has its own ` +
+    `volume ${volume}. Replicas that run on one node write to it at once, which damages a ` +
+    `database. ${SEPARATE}`
+  );
 }
 
 /** Two services often run one command in different roles, which their environments choose. */
