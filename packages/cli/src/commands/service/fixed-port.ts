@@ -39,7 +39,8 @@ export async function waitForLocalService(
 ): Promise<ConvergeResult> {
   const { name } = options;
   const { isFresh = false, tentative } = run ?? {};
-  const hinted = { ...options, ...(hasOneAddress(cluster) && { portHint: ONE_ADDRESS_HINT }) };
+  const portHint = `If it has finished starting, check its port.\n${ONE_ADDRESS_HINT}`;
+  const hinted = { ...options, ...(hasOneAddress(cluster) && { portHint }) };
   const waiting = tentative
     ? waitAndPublish(hinted, { cluster, tentative, isFresh })
     : waitForService(hinted);

@@ -22,7 +22,7 @@ import {
 const LOOK_INTERVAL_MS = 500;
 /** How long the search outlasts the rollout of a service without a port. */
 const PORTLESS_MS_MAX = 10_000;
-const SEARCH_HINT = "If it opens another port or none, this command adapts the service.";
+const SEARCH_HINT = "If it opens an unexpected port or none, this command adapts the service.";
 
 const REMARKS: Readonly<Record<Listener["kind"], string>> = {
   server: "",

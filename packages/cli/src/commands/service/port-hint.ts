@@ -1,6 +1,7 @@
 /**
  * Tells the user, once, that running tasks are slow to open their port. The wait goes on: a node
- * without /proc cannot tell a program on the wrong port from one that is still starting.
+ * without /proc cannot tell a program on the wrong port from one that is still starting, so
+ * the text must not claim a mistake.
  */
 
 /** How long tasks may be out of rotation without the hint. Most programs listen sooner. */
@@ -11,7 +12,7 @@ export class PortHint {
   #since: number | undefined;
 
   constructor(name: string, hint: string | undefined) {
-    const waiting = `${name} does not listen on $PORT yet. Press Ctrl-C to stop waiting.`;
+    const waiting = `Waiting for ${name} to start and open its port. Press Ctrl-C to stop waiting.`;
     this.#lines = hint === undefined ? [] : [waiting, hint];
   }
 
