@@ -2,7 +2,7 @@
 
 import { type LogEvent } from "@skein/common/io/log";
 import { tryParseJson } from "@skein/common/json";
-import { hasMessageCode } from "@skein/common/model/message-codes";
+import { hasMessageCode, type MessageCode } from "@skein/common/model/message-codes";
 import { numberAt, textAt } from "../api/json-path.ts";
 
 /** One line of a node's log. */
@@ -87,7 +87,7 @@ export function listFailureObservers(
   return new Set(known);
 }
 
-function isEvent(entry: unknown, event: LogEvent): boolean {
+function isEvent(entry: unknown, event: LogEvent & MessageCode): boolean {
   const code = textAt(entry, "event") || undefined;
   return hasMessageCode({ code, message: textAt(entry, "message") }, event);
 }

@@ -9,4 +9,4 @@ export interface Log {
 export const silentLog: Log = { write: () => undefined };
 
 /** The field `event` of the lines that the CLI finds in nodes' logs. */
-export type LogEvent = "member-dead" | "manager-link-closed" | "raft-role";
+export type LogEvent = "member-dead" | "manager-link-closed" | "link-ended" | "raft-role";

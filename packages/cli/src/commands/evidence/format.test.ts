@@ -65,6 +65,16 @@ describe("the texts of saved evidence", () => {
     ]);
   });
 
+  it("leave out the links that a fault has ended, but no other", () => {
+    const time = new Date(2).toISOString();
+    const log = ["refused", "unreachable", "timeout", "forbidden"].map((kind) =>
+      JSON.stringify({ time, message: "link ended", event: "link-ended", kind }),
+    );
+    const nodeLines = readNodeLog("worker-1", log.join("\n"));
+    const timeline = formatTimeline({ faults: [], events: [], nodeLines });
+    expect(timeline).to.match(/^.* link ended .*"forbidden"}\n$/);
+  });
+
   it("turn any name into that of one visible file", () => {
     const property = fc.property(
       fc.string({ unit: "binary", maxLength: 300, size: "max" }),

@@ -1,5 +1,6 @@
 /** The texts of the files in a directory of evidence. Pure. */
 import type { TimelineEntry } from "@skein/common/api/skein-responses";
+import type { LogEvent } from "@skein/common/io/log";
 import type { LogTimeIndex } from "@skein/common/wire/log-time-index";
 import { textAt } from "../../api/json-path.ts";
 import type { NodeLogLine } from "../../local/failure-timeline.ts";
@@ -69,8 +70,19 @@ export function formatTimeline({ faults, events, nodeLines }: TimelineSources): 
   return formatTimedLines([
     ...faults.map(({ at, text }) => ({ at, text: `FAULT  ${text}` })),
     ...events.map(({ at, object, text }) => ({ at: Date.parse(at), text: `${object}  ${text}` })),
-    ...nodeLines.map(({ at, node, entry }) => ({ at, text: `${node}  ${describeEntry(entry)}` })),
+    ...nodeLines
+      .filter(({ entry }) => !isLostLink(entry))
+      .map(({ at, node, entry }) => ({ at, text: `${node}  ${describeEntry(entry)}` })),
   ]);
+}
+
+/**
+ * Each node logs this at every dial of a peer that has a fault. The timeline has the fault and its
+ * detection, and the nodes' logs keep these lines. A link that ends for another reason is news.
+ */
+function isLostLink(entry: unknown): boolean {
+  const isEnd = textAt(entry, "event") === ("link-ended" satisfies LogEvent);
+  return isEnd && ["refused", "unreachable", "timeout"].includes(textAt(entry, "kind"));
 }
 
 function describeEntry(entry: unknown): string {

@@ -6,7 +6,7 @@
 import { createSecureContext, type SecureContext } from "node:tls";
 import { parseHost, parseHostPort } from "../../host-port.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { Log } from "../../io/log.ts";
+import type { Log, LogEvent } from "../../io/log.ts";
 import type { Metrics } from "../../io/metrics.ts";
 import type {
   Dial,
@@ -393,8 +393,9 @@ class WsNetwork implements TlsNetwork {
   #ended(link: WsLink, end: LinkCloseInfo): void {
     this.#options.metrics.count("skein_links_closed_total", 1, { kind: end.kind });
     if (end.kind === "closed") return;
-    const { nodeId } = link.peer;
-    this.#options.log.write("warn", "link ended", { peer: nodeId, remote: link.remote, ...end });
+    const event: LogEvent = "link-ended";
+    const fields = { event, peer: link.peer.nodeId, remote: link.remote, ...end };
+    this.#options.log.write("warn", "link ended", fields);
   }
 
   /** A resumed session would not show that the peer's certificate has expired, or is new. */
