@@ -1,7 +1,7 @@
 /** `skein chaos` on the smallest cluster. full/chaos-apps.long.test.ts has the complete runs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { startCluster } from "@skein/cli/library";
@@ -42,8 +42,16 @@ describe("skein chaos", () => {
     rmSync(evidenceDir, { recursive: true });
   });
 
-  it("reports an outage with its cause", async () => {
-    const { passed, faults } = await cluster.chaos("web", { only: "kill-task", maxOutageMs: 500 });
+  const readJunit = (): string => readFileSync(join(evidenceDir, "junit.xml"), "utf8");
+
+  it("reports an outage with its cause, also in JUnit and on a page", async () => {
+    const options = { only: "kill-task", maxOutageMs: 500, junit: join(evidenceDir, "junit.xml") };
+    const { passed, faults, evidence = "", page = "" } = await cluster.chaos("web", options);
+    const html = readFileSync(page, "utf8");
+    rmSync(evidence, { recursive: true });
+    expect(dirname(page)).to.equal(evidence);
+    expect(html).to.match(/<svg.*kill-task:web.*<title>(http:|web\.1).*<\/svg>.*outage too long/s);
+    expect(readJunit()).to.match(/name="kill-task:web".*\s*<failure message="outage too long">/);
     expect(passed).to.equal(false);
     expect(faults[0]).to.include({ result: "outage-too-long", cause: "web has one replica" });
     expect(faults[0]?.repeat).to.include("chaos web --only kill-task:web --max-outage 0.5s");
@@ -93,7 +101,9 @@ describe("skein chaos", () => {
     const [broken] = (await run(5000)).faults;
     const refusal = await run(1000).catch(String);
     writeFileSync(repaired, "");
-    const { passed } = await run(60_000);
+    const { passed, page = "" } = await run(60_000);
+    const saved = readdirSync(dirname(page));
+    rmSync(dirname(page), { recursive: true });
     await cluster.skein("service", "rm", "db");
     rmSync(state, { recursive: true });
 
@@ -101,11 +111,20 @@ describe("skein chaos", () => {
     expect(broken).to.include({ result: "not-recovered", cause });
     expect(refusal).to.include(`fails without a fault (${cause})`);
     expect(passed).to.equal(true);
+    expect(saved).to.have.members([".gitignore", "report.html"]);
   });
 
   it("rejects an app that fails without a fault", async () => {
-    const error = await cluster.chaos("web", { check: "echo broken; exit 3" }).catch(String);
+    const options = { check: "echo broken; exit 3", junit: join(evidenceDir, "junit.xml") };
+    const error = await cluster.chaos("web", options).catch(String);
+    expect(readJunit()).to.match(/errors="1".*<error message=".*exited with 3: broken/s);
     expect(error).to.include("fails without a fault (the check exited with 3: broken)");
+  });
+
+  it("refuses a JUnit file that it cannot write, before it uses the app", async () => {
+    const options = { check: "exit 3", junit: join(evidenceDir, "missing", "junit.xml") };
+    const error = await cluster.chaos("web", options).catch(String);
+    expect(error).to.match(/Cannot write the JUnit report: ENOENT.*\nGive --junit a file/);
   });
 
   it("leaves the user's own fault alone", async () => {
@@ -118,7 +137,8 @@ describe("skein chaos", () => {
     const task = (await cluster.tasks("web")).find(({ Status }) => Status.State === "running");
     const isFrozen = () => readProcessStat(task?.Status.ContainerStatus?.PID ?? 0)?.state === "T";
     const args = ["--host", cluster.host, "chaos", "web", "--only=freeze-node"];
-    const child = spawn(process.execPath, ["packages/cli/bin/skein", ...args]);
+    const junit = `--junit=${join(evidenceDir, "junit.xml")}`;
+    const child = spawn(process.execPath, ["packages/cli/bin/skein", ...args, junit]);
     const exited = once(child, "exit");
     await until(60_000, "the task is frozen", isFrozen);
 
@@ -126,5 +146,6 @@ describe("skein chaos", () => {
     child.kill("SIGINT");
     expect(await exited).to.eql([130, null]);
     expect(isFrozen()).to.equal(false);
+    expect(readJunit()).to.include('<error message="The run was interrupted.">');
   });
 });

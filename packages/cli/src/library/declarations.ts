@@ -192,6 +192,8 @@ export interface ChaosReport {
   readonly passed: boolean;
   /** The directory with the logs, the timeline and the faults of a run that did not pass. */
   readonly evidence?: string;
+  /** The HTML file with the rows and a picture of the requests, also of a run that passed. */
+  readonly page?: string;
   readonly faults: readonly ChaosRow[];
   /** The totals and the longest outage of all faults. */
   readonly requests: number;

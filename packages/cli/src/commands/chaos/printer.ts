@@ -4,15 +4,17 @@ import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
 import { removeColours } from "../../output/terminal.ts";
 import type { TimedText } from "../evidence/format.ts";
-import { describeEvidence, readEvidenceMask, saveEvidence } from "../evidence/save.ts";
+import { describeEvidence, readEvidenceMask, saveEvidence, savePage } from "../evidence/save.ts";
 import { CommandError, findLocalCluster, print, printJson, printNotice } from "../shared/target.ts";
 import type { ChaosFlags } from "./flags.ts";
+import { formatPage } from "./output/html.ts";
 import { formatJunit } from "./output/junit.ts";
 import { type FaultSpan, RunProgress } from "./output/progress.ts";
-import { maskRecord, type RecordedRow, type RunRecord, recordStep } from "./output/record.ts";
+import { maskRecord, type RunRecord, recordStep } from "./output/record.ts";
 import { type Fault, formatFault } from "./plan.ts";
 import {
   formatSummary,
+  isTrial,
   listWarnings,
   type ObservedRun,
   type Step,
@@ -29,9 +31,10 @@ export class RunPrinter {
   readonly #flags: ChaosFlags;
   readonly #signal: AbortSignal;
   readonly #startedAt = Date.now();
+  readonly #origin = performance.now();
   readonly #lines: string[] = [];
   readonly #warnings: string[] = [];
-  readonly #rows: { readonly json: object; readonly recorded: RecordedRow }[] = [];
+  readonly #rows: { readonly step: Step; readonly repeat: string }[] = [];
   /** Undefined until the app has worked without a fault. */
   #started: { readonly run: ChaosRun; readonly format: RowFormat } | undefined;
   #ending = describeError("The run has not finished.");
@@ -77,10 +80,8 @@ export class RunPrinter {
   }
 
   printStep(step: Step, repeat: string): void {
-    const { format } = this.#getStarted();
-    this.#log(formatStep(step, format, repeat));
-    const json = buildRow(step, format.tolerance, repeat);
-    this.#rows.push({ json, recorded: recordStep(step, format, repeat) });
+    this.#log(formatStep(step, this.#getStarted().format, repeat));
+    this.#rows.push({ step, repeat });
   }
 
   /** Returns whether the run has passed. */
@@ -97,14 +98,15 @@ export class RunPrinter {
 
     const lost = (summary.writes?.lost ?? []).map((id) => `Lost: ${id}`);
     const evidence = summary.passed ? undefined : await this.#keepEvidence([...lines, ...lost]);
+    const page = await this.#keepPage(evidence);
     this.progress.stop();
     for (const warning of lastWarnings) this.warn(warning);
     this.#log(lines);
 
     const { isAppTested: _isAppTested, counts: _counts, ...totals } = summary;
-    const faults = this.#rows.map(({ json }) => json);
+    const faults = this.#rows.map(({ step, repeat }) => buildRow(step, observed.tolerance, repeat));
     const report = { ...totals, seed: observed.seed, faults, unaffected, warnings };
-    if (this.#flags.json) printJson({ ...report, evidence });
+    if (this.#flags.json) printJson({ ...report, evidence, page });
     return summary.passed;
   }
 
@@ -112,7 +114,7 @@ export class RunPrinter {
     const { aborted } = this.#signal;
     const message = aborted ? "The run was interrupted." : errorMessage(error);
     this.#ending = describeError(message);
-    if (this.#started && !aborted) await this.#keepEvidence([message]);
+    if (this.#started && !aborted) await this.#keepPage(await this.#keepEvidence([message]));
     // The run's own error matters more.
     await this.#writeJunit().catch((failure) => this.warn(errorMessage(failure)));
   }
@@ -125,6 +127,24 @@ export class RunPrinter {
     const faults = listFaultLines(this.progress.spans);
     const saved = await saveEvidence({ stateDir, name: `chaos-${this.#name}`, reason, faults });
     this.#announce(describeEvidence(saved));
+    return saved.ok ? saved.value : undefined;
+  }
+
+  /** Prints its path, and returns it. A run that has passed saves nothing else. */
+  async #keepPage(evidence: string | undefined): Promise<string | undefined> {
+    const trials = this.#rows.map(({ step }) => step).filter(isTrial);
+    const page = formatPage(await this.#buildRecord(), {
+      origin: this.#origin,
+      samples: this.progress.listSamples(),
+      spans: this.progress.spans,
+      slowMs: this.#getStarted().run.slowMs,
+      lost: new Set(trials.flatMap(({ writes }) => writes?.lost ?? [])),
+      staleReads: [],
+    });
+    const saved = savePage(`chaos-${this.#name}`, page, evidence);
+    this.#announce(
+      saved.ok ? `Report: ${saved.value}` : `The report was not saved: ${saved.error}`,
+    );
     return saved.ok ? saved.value : undefined;
   }
 
@@ -148,7 +168,9 @@ export class RunPrinter {
       name: this.#name,
       startedAt: this.#startedAt,
       durationMs: Date.now() - this.#startedAt,
-      rows: this.#rows.map(({ recorded }) => recorded),
+      rows: this.#rows.map(({ step, repeat }) =>
+        recordStep(step, this.#getStarted().format, repeat),
+      ),
       ...this.#ending,
     };
     const cluster = findLocalCluster(this.#flags);

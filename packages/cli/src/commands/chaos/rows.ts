@@ -12,8 +12,10 @@ export interface RowFormat {
   readonly faults: readonly Fault[];
 }
 
+export const COLUMN_NAMES = ["FAULT", "TARGET", "FAILED", "OUTAGE", "RESULT"];
+
 export function formatHeader({ faults }: RowFormat): string {
-  return alignCells(faults, ["FAULT", "TARGET", "FAILED", "OUTAGE", "RESULT"]);
+  return alignCells(faults, COLUMN_NAMES);
 }
 
 /** Returns the cells of a step's row, without colours. */

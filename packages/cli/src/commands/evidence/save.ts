@@ -67,14 +67,30 @@ export async function saveEvidence(request: EvidenceRequest): Promise<Result<str
   const file = readClusterFile(request.stateDir);
   if (!file.ok) return fail(file.error.reason);
   try {
-    const parent = resolve(request.parent ?? tmpdir());
-    makePrivateDirectory(parent);
-    const path = mkdtempSync(join(parent, `${EVIDENCE_PREFIX}${toFileName(request.name)}-`));
+    const path = createDirectory(request.name, request.parent);
     await fillDirectory(path, request, file.value);
     return ok(path);
   } catch (error) {
     return fail(errorMessage(error));
   }
+}
+
+/** Adds a masked page to saved evidence, or gives it a directory of its own. Returns its path. */
+export function savePage(name: string, page: string, evidence?: string): Result<string, string> {
+  try {
+    const path = join(evidence ?? createDirectory(name), "report.html");
+    writeFileSync(path, page, { mode: 0o600 });
+    return ok(path);
+  } catch (error) {
+    return fail(errorMessage(error));
+  }
+}
+
+function createDirectory(name: string, parent = tmpdir()): string {
+  makePrivateDirectory(resolve(parent));
+  const path = mkdtempSync(resolve(parent, `${EVIDENCE_PREFIX}${toFileName(name)}-`));
+  writeFileSync(join(path, ".gitignore"), "*\n", { mode: 0o600 }); // E3
+  return path;
 }
 
 /** Returns the mask of E2, for a text that is stored elsewhere. */
@@ -99,7 +115,6 @@ async function fillDirectory(path: string, request: EvidenceRequest, file: Clust
   const tasks = await readAllTasks(stateDir, file.nodes);
   const { texts, unmaskable } = await readConfidentialTexts(tasks);
   const directory = new EvidenceDirectory(path, createTextMask(texts), signal);
-  directory.writeBytes(".gitignore", "*\n"); // E3
   directory.writeText("faults.txt", formatTimedLines(faults));
 
   const maskable = tasks.filter((task) => !unmaskable.includes(task));
