@@ -48,7 +48,6 @@ describe("skein chaos", () => {
     const options = { only: "kill-task", maxOutageMs: 500, junit: join(evidenceDir, "junit.xml") };
     const { passed, faults, evidence = "", page = "" } = await cluster.chaos("web", options);
     const html = readFileSync(page, "utf8");
-    rmSync(evidence, { recursive: true });
     expect(dirname(page)).to.equal(evidence);
     expect(html).to.match(/<svg.*kill-task:web.*<title>(http:|web\.1).*<\/svg>.*outage too long/s);
     expect(readJunit()).to.match(/name="kill-task:web".*\s*<failure message="outage too long">/);
@@ -102,8 +101,6 @@ describe("skein chaos", () => {
     const refusal = await run(1000).catch(String);
     writeFileSync(repaired, "");
     const { passed, page = "" } = await run(60_000);
-    const saved = readdirSync(dirname(page));
-    rmSync(dirname(page), { recursive: true });
     await cluster.skein("service", "rm", "db");
     rmSync(state, { recursive: true });
 
@@ -111,7 +108,8 @@ describe("skein chaos", () => {
     expect(broken).to.include({ result: "not-recovered", cause });
     expect(refusal).to.include(`fails without a fault (${cause})`);
     expect(passed).to.equal(true);
-    expect(saved).to.have.members([".gitignore", "report.html"]);
+    expect(dirname(dirname(page))).to.equal(evidenceDir);
+    expect(readdirSync(dirname(page))).to.have.members([".gitignore", "report.html"]);
   });
 
   it("rejects an app that fails without a fault", async () => {

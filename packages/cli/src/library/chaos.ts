@@ -1,7 +1,6 @@
 /** `skein chaos` as a call of the library. */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { isProgressLine } from "../commands/chaos/output/progress-line.ts";
 import { resolveSocketDirectory } from "../local/state-directory.ts";
 import type { ClusterCommandRunner } from "./cluster-command.ts";
 import { serveDataFunctions } from "./data-server.ts";
@@ -47,14 +46,8 @@ async function fetchReport(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<ChaosReport> {
-  const onErrorLine = (line: string): void => {
-    if (isProgressLine(line)) process.stderr.write(`${line}\n`);
-  };
-  const { code, out, err } = await command.attempt(args, { env, onErrorLine });
-  if (out === "") {
-    const lines = err.split("\n").filter((line) => !isProgressLine(line));
-    throw new Error(`skein ${args.join(" ")}: exit ${code}: ${lines.join("\n")}`);
-  }
+  const { code, out, err } = await command.attempt(args, { env });
+  if (out === "") throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err}`);
 
   const report: ChaosReport = JSON.parse(out);
   for (const warning of report.warnings) process.emitWarning(warning);

@@ -2,6 +2,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { isProgressLine } from "../commands/chaos/output/progress-line.ts";
 
 /** The most output that `skein()` collects from one command. */
 const LIBRARY_OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
@@ -16,8 +17,6 @@ export interface CommandRunOptions {
   readonly cwd?: string;
   /** Added to the variables of this process. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Gets each line of the error output at once. */
-  readonly onErrorLine?: (line: string) => void;
 }
 
 export class ClusterCommandRunner {
@@ -39,15 +38,19 @@ export class ClusterCommandRunner {
     throw new Error(`skein ${args.join(" ")}: exit ${code}: ${err || out}`);
   }
 
-  attempt(
-    args: readonly string[],
-    { cwd, env, onErrorLine }: CommandRunOptions = {},
-  ): Promise<CommandOutput> {
+  attempt(args: readonly string[], { cwd, env }: CommandRunOptions = {}): Promise<CommandOutput> {
     this.#watchdog ??= this.#startWatchdog();
     const [program = "", ...rest] = [...this.#argv, ...args];
     const options = { cwd, env: { ...process.env, ...env }, maxBuffer: LIBRARY_OUTPUT_BYTES_MAX };
+    // A chaos run takes minutes. Its progress is passed on at once, and is no part of an error.
+    const isChaos = args.find((arg) => !arg.startsWith("-")) === "chaos";
+    const isProgress = (line: string): boolean => isChaos && isProgressLine(line);
     return new Promise((resolve) => {
-      const child = execFile(program, rest, options, (error, out, err) => {
+      const child = execFile(program, rest, options, (error, out, notices) => {
+        const err = notices
+          .split("\n")
+          .filter((line) => !isProgress(line))
+          .join("\n");
         this.#running.delete(child);
         if (error === null) resolve({ code: 0, out, err });
         else if (typeof error.code === "number") resolve({ code: error.code, out, err });
@@ -55,7 +58,10 @@ export class ClusterCommandRunner {
       });
       this.#running.add(child);
       child.stdin?.end();
-      if (onErrorLine && child.stderr) createInterface(child.stderr).on("line", onErrorLine);
+      if (!isChaos || !child.stderr) return;
+      createInterface(child.stderr).on("line", (line) => {
+        if (isProgress(line)) process.stderr.write(`${line}\n`);
+      });
     });
   }
 

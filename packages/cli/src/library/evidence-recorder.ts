@@ -1,6 +1,6 @@
 /** Notes the faults that a test injects, and saves them with the logs when the test fails. */
 import { cpSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { errorMessage } from "@skein/common/error-message";
 import type { Result } from "@skein/common/result";
 import { removeTree } from "@skein/common/system/fs/remove-tree";
@@ -46,18 +46,24 @@ export class EvidenceRecorder {
     }
   }
 
-  /** A failed run of `skein chaos` has saved its own evidence, with the times of its faults. */
+  /** `skein chaos` has saved its own evidence, with the times of its faults. */
   async watchChaos(name: string, call: Promise<ChaosReport>): Promise<ChaosReport> {
     this.#noteFault(`skein chaos ${name}`);
     const report = await this.saveOnFailure(`chaos-${name}`, call);
-    if (report.evidence === undefined || this.#parent === undefined) return report;
+    const { evidence, page } = report;
+    const saved = evidence ?? (page && dirname(page));
+    if (!saved || this.#parent === undefined) return report;
 
-    const evidence = join(this.#parent, basename(report.evidence));
-    if (evidence === report.evidence) return report;
-    makePrivateDirectory(evidence);
-    cpSync(report.evidence, evidence, { recursive: true });
-    await removeTree(report.evidence);
-    return { ...report, evidence };
+    const moved = join(this.#parent, basename(saved));
+    if (moved === saved) return report;
+    makePrivateDirectory(moved);
+    cpSync(saved, moved, { recursive: true });
+    await removeTree(saved);
+    return {
+      ...report,
+      ...(evidence && { evidence: moved }),
+      ...(page && { page: join(moved, basename(page)) }),
+    };
   }
 
   /** Waits for the saves that have begun. Calls that fail later fail because of the stop. */
