@@ -112,10 +112,10 @@ describe("other people's projects", function () {
       await laptop.visit(url, recipe.page);
 
       const { code, out, err } = await laptop.run(chaos);
-      if (recipe.isFragile) {
+      if (recipe.isFragile || recipe.losesDatabase) {
         expect(code, out + err).to.equal(1);
         expect(out)
-          .to.match(/crash/)
+          .to.match(recipe.isFragile ? /crash/ : /discarded a database/)
           .and.match(/ [1-9]\d* failed/);
         const evidence = /^Logs, timeline and faults: (.*)/m.exec(out + err)?.[1];
         fs.rmSync(must(evidence, "the evidence's path"), { recursive: true });

@@ -21,6 +21,8 @@ export interface Recipe {
   readonly report?: string;
   /** A text on the first page. */
   readonly page: string;
+  /** The app keeps a SQLite database outside a volume, so `skein chaos` must fail. */
+  readonly losesDatabase?: boolean;
   /** The app crashes when its database restarts, so `skein chaos` must fail. */
   readonly isFragile?: true;
 }
@@ -219,6 +221,7 @@ export const RECIPES: Readonly<Record<string, Recipe>> = {
     command: "flask run",
     page: "Visits: ",
     report: "instance/visits.db",
+    losesDatabase: true,
   },
   "Flask with the laptop's PostgreSQL": {
     files: { "app.py": POSTGRES_APP },

@@ -39,7 +39,9 @@ describe("skein chaos on whole apps", function () {
       const since = Date.now();
       const { code, out, err } = await cluster.attempt("chaos", "shop", "--max-outage=8s");
       console.log(`Run ${run}, ${Math.round((Date.now() - since) / 1000)} s:\n${out}${err}`);
-      expect(out).to.match(/^cut-link:shop_web\/shop_db .* recovered after an outage/m);
+      expect(out).to.match(
+        /^cut-link:shop_web\/shop_db .* recovered after (an outage|slow requests)/m,
+      );
       expect(out).to.include("14 passed, 0 failed, 0 skipped");
       expect(code).to.equal(0);
     }

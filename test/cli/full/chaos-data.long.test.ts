@@ -87,11 +87,29 @@ describe("skein chaos and the app's data", function () {
     expect(writes?.lostEarlier).to.be.at.least(5);
   });
 
-  it("reports a duplicate, and passes", async () => {
+  it("fails a duplicate, unless it is allowed", async () => {
     const { functions } = await runNotes("replays");
-    const { passed, faults } = await cluster.chaos("replays", { ...KILL, ...functions });
-    expect(passed).to.equal(true);
-    expect(faults[0]?.writes?.duplicated).to.have.length(1);
+    for (const allowDuplicates of [false, true]) {
+      const options = { ...KILL, ...functions, allowDuplicates };
+      const { passed, faults } = await cluster.chaos("replays", options);
+      expect(passed).to.equal(allowDuplicates);
+      expect(faults[0]?.writes?.duplicated).to.have.length(1);
+    }
+  });
+
+  it("waits for a slow queue after every fault", async () => {
+    const { functions } = await runNotes("queues");
+    const report = await cluster.chaos("queues", { ...functions, only: ["kill-task", "restart"] });
+    expect(report.passed, JSON.stringify(report)).to.equal(true);
+    expect(report.warnings[0]).to.include("for a slow queue");
+  });
+
+  it("reports a list that cannot work after a few attempts", async () => {
+    const { functions } = await runNotes("typo");
+    let lists = 0;
+    const list = () => Promise.reject(new Error(`attempt ${++lists}`));
+    const error = await cluster.chaos("typo", { ...functions, list }).catch(String);
+    expect(error).to.match(/the list failed: attempt [1-7]\)/);
   });
 
   it("never passes if the write or the list is of no use", async () => {
@@ -110,8 +128,11 @@ describe("skein chaos and the app's data", function () {
       expect(await run.catch(String)).to.include(message);
     }
 
-    let lists = 0;
-    const list = () => (lists++ === 0 ? functions.list() : Promise.reject(new Error("gone")));
+    const before = (await cluster.tasks("useless")).length;
+    const list = async () => {
+      if ((await cluster.tasks("useless")).length > before) throw new Error("gone");
+      return functions.list();
+    };
     const { passed, writes } = await cluster.chaos("useless", { ...KILL, ...functions, list });
     expect(passed).to.equal(false);
     expect(writes?.error).to.equal("the list failed: gone");
@@ -139,6 +160,29 @@ describe("skein chaos and the app's data", function () {
     expect(await cluster.skein("chaos", "files", "--only=restart")).to.include(
       "\n1 passed, 0 failed",
     );
+  });
+
+  it("fails a discarded SQLite database, unless it is allowed or the data is safe", async () => {
+    const project = join(directory, "sqlite");
+    mkdirSync(project);
+    cpSync(NOTES, join(project, "notes.mjs"));
+    const start = `printf 'SQLite format 3\\0%s' $SKEIN_TASK_ID >app.db; exec node notes.mjs $0`;
+    const port = await findFreePort();
+    const command = ["sh", "-c", start, join(directory, "safe")];
+    await cluster.skein("run", "--name=lite", `-p${port}:3000`, project, "--", ...command);
+
+    const url = `http://127.0.0.1:${port}/`;
+    const write = (id: string) => fetch(`${url}${id}`, { method: "POST" });
+    const list = async () => (await fetch(url)).text();
+    const cases: [ChaosOptions, string[]][] = [
+      [{}, ["discarded-database"]],
+      [{ allowDiscardedDatabases: true }, []],
+      [{ write, list }, []],
+    ];
+    for (const [options, failures] of cases) {
+      const { faults, discarded } = await cluster.chaos("lite", { only: "restart", ...options });
+      expect([faults[0]?.failures, discarded]).to.eql([failures, ["app.db"]]);
+    }
   });
 
   it("cuts a port of the machine that the app uses, and names a Unix socket", async () => {

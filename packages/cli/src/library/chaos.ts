@@ -9,15 +9,15 @@ import type { ChaosOptions, ChaosReport } from "./declarations.ts";
 export async function runChaos(
   command: ClusterCommandRunner,
   stateDir: string,
-  name: string,
+  names: string | readonly string[],
   options: ChaosOptions = {},
 ): Promise<ChaosReport> {
-  const args = ["chaos", "--json", name, ...listChaosFlags(options)];
+  const args = ["chaos", "--json", ...[names].flat(), ...listChaosFlags(options)];
   const { write, list } = options;
   if (write === undefined && list === undefined) return fetchReport(command, args);
   if (typeof write !== "function" || typeof list !== "function") {
     throw new TypeError(
-      `Cannot test ${name}: write and list must both be functions\n` +
+      `Cannot test ${[names].flat().join(" ")}: write and list must both be functions\n` +
         "write(id) stores an ID through the app, and list() returns the stored IDs.",
     );
   }
@@ -31,10 +31,13 @@ function listChaosFlags(options: ChaosOptions): readonly string[] {
   const { allowCrashes, check, maxOutageMs, only, randomMs, seed, skip = [], timeoutMs } = options;
   const flags = [skip].flat().map((fault) => `--skip=${fault}`);
   if (allowCrashes) flags.push("--allow-crashes");
+  if (options.allowDiscardedDatabases) flags.push("--allow-discarded-databases");
+  if (options.allowDuplicates) flags.push("--allow-duplicates");
+  if (options.staleReads === false) flags.push("--no-stale-reads");
   if (check !== undefined) flags.push(`--check=${check}`);
   if (options.junit !== undefined) flags.push(`--junit=${options.junit}`);
   if (maxOutageMs !== undefined) flags.push(`--max-outage=${maxOutageMs}ms`);
-  if (only !== undefined) flags.push(`--only=${only}`);
+  flags.push(...[only ?? []].flat().map((fault) => `--only=${fault}`));
   if (randomMs !== undefined) flags.push(`--random=${randomMs}ms`);
   if (seed !== undefined) flags.push(`--seed=${seed}`);
   if (timeoutMs !== undefined) flags.push(`--timeout=${timeoutMs}ms`);

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { errorMessage } from "@skein/common/error-message";
-import type { ChaosOptions } from "./declarations.ts";
+import type { ChaosOptions, ChaosReplica } from "./declarations.ts";
 
 type DataFunctions = Required<Pick<ChaosOptions, "write" | "list">>;
 
@@ -12,8 +12,19 @@ export async function serveDataFunctions(
   functions: DataFunctions,
 ): Promise<() => void> {
   const server = createServer(({ url = "" }, response) => {
-    const id = /^\/write\/(.+)/.exec(url)?.[1];
-    const call = id === undefined ? callList(functions) : callWrite(functions, id);
+    const { pathname, searchParams: query } = new URL(url, "http://library");
+    const replica: ChaosReplica = {
+      name: query.get("replica") || undefined,
+      // A function that never reads the address has not reached the replica.
+      get address() {
+        if (!response.headersSent) response.setHeader("skein-address", "read");
+        return query.get("address") ?? "";
+      },
+    };
+    const call =
+      pathname === "/write"
+        ? callWrite(functions, query.get("id") ?? "", replica)
+        : callList(functions, replica);
     call.then(
       (body) => response.end(body),
       (error) => response.writeHead(500).end(errorMessage(error)),
@@ -23,8 +34,12 @@ export async function serveDataFunctions(
   return () => server.close().closeAllConnections();
 }
 
-async function callWrite({ write }: DataFunctions, id: string): Promise<string> {
-  const result = await write(id);
+async function callWrite(
+  { write }: DataFunctions,
+  id: string,
+  replica: ChaosReplica,
+): Promise<string> {
+  const result = await write(id, replica);
   if (result === false) throw new Error("it returned false");
   // `fetch` resolves whatever the status is.
   const { ok, status } = Object(result);
@@ -32,8 +47,8 @@ async function callWrite({ write }: DataFunctions, id: string): Promise<string> 
   return "";
 }
 
-async function callList({ list }: DataFunctions): Promise<string> {
-  const result = await list();
+async function callList({ list }: DataFunctions, replica: ChaosReplica): Promise<string> {
+  const result = await list(replica);
   if (typeof result === "string") return result;
   if (!(Symbol.iterator in Object(result))) throw new Error("it returned no array and no text");
   // A row may have a column that JSON cannot hold.

@@ -100,8 +100,8 @@ export interface TestCluster extends SkeinClient, AsyncDisposable {
   slowLink(service: string, peer: LinkPeer, delayMs: number): Promise<void>;
   /** Ends all cuts and delays. */
   heal(): Promise<void>;
-  /** Runs `skein chaos` on a service or stack. Throws only if it cannot run: assert `passed`. */
-  chaos(name: string, options?: ChaosOptions): Promise<ChaosReport>;
+  /** Runs `skein chaos` on services or stacks. Throws only if it cannot run: assert `passed`. */
+  chaos(names: string | readonly string[], options?: ChaosOptions): Promise<ChaosReport>;
   /** Calls `check` until its result is truthy, for `timeoutMs` (30 s). It may throw meanwhile. */
   until<T>(check: () => T | Promise<T>, options?: WaitOptions): Promise<Truthy<T>>;
   /** Runs any `skein` command against this cluster, and returns what it printed. */
@@ -151,20 +151,26 @@ export interface SlowOptions {
 export interface ChaosOptions {
   /** Pass an app whose tasks crash, if it recovers. */
   readonly allowCrashes?: boolean;
+  /** Pass an app whose SQLite database a fault discards. */
+  readonly allowDiscardedDatabases?: boolean;
+  /** Pass an app that stores a write twice. */
+  readonly allowDuplicates?: boolean;
+  /** With `false`, fail if a list during a fault lacks an acknowledged ID. */
+  readonly staleReads?: boolean;
   /** A shell command to repeat instead of requests to the published port. */
   readonly check?: string;
   /**
    * Stores the ID through the app, in place of requests. The write counts as acknowledged unless
    * this throws, or returns `false` or a response that is not `ok`. It needs `list`.
    */
-  readonly write?: (id: string) => unknown;
+  readonly write?: (id: string, replica: ChaosReplica) => unknown;
   /** Returns all stored IDs, as text or as an array of IDs or of rows that contain them. */
-  readonly list?: () => StoredIds | Promise<StoredIds>;
+  readonly list?: (replica: ChaosReplica) => StoredIds | Promise<StoredIds>;
   /** Writes a JUnit XML report to this file. */
   readonly junit?: string;
   readonly maxOutageMs?: number;
-  /** One fault, such as `cut-node` or `cut-node:web`. */
-  readonly only?: string;
+  /** The faults to inject, such as `cut-node`, `cut-node:web` or `cut-node:db.2`. */
+  readonly only?: string | readonly string[];
   /** Faults to leave out, such as `cut-link`. */
   readonly skip?: string | readonly string[];
   /** Injects random, overlapping faults for this time, in place of the fixed list. */
@@ -175,6 +181,14 @@ export interface ChaosOptions {
   readonly timeoutMs?: number;
 }
 
+/** Where one call of `write` or `list` should connect, so that every replica is tested. */
+export interface ChaosReplica {
+  /** Such as `web.1`. Undefined for the balanced port. */
+  readonly name: string | undefined;
+  /** The host and the port, such as `127.1.0.2:8080`. Empty if no port is published. */
+  readonly address: string;
+}
+
 export type StoredIds = string | Iterable<unknown>;
 
 export interface ChaosWrites {
@@ -182,8 +196,16 @@ export interface ChaosWrites {
   readonly lost: readonly string[];
   /** How many of the lost IDs were written before the fault that lost them. */
   readonly lostEarlier: number;
-  /** They do not fail the run. */
+  /** The IDs that were missing after a fault, and arrived later in the run. They pass. */
+  readonly late: readonly string[];
+  /** The replicas without some acknowledged IDs that are not lost. That fails the run. */
+  readonly lacking: readonly { readonly replica?: string; readonly ids: readonly string[] }[];
+  /** They fail the run without `allowDuplicates`. */
   readonly duplicated: readonly string[];
+  /** How many lists during a fault lacked an ID that was acknowledged before they began. */
+  readonly stale: readonly { readonly replica?: string; readonly reads: number }[];
+  /** The replicas that gave no list, as a standby may. */
+  readonly unchecked: readonly string[];
   /** Why the writes could not be compared. That fails the run. */
   readonly error?: string;
 }
@@ -198,6 +220,7 @@ export interface ChaosReport {
   /** The totals and the longest outage of all faults. */
   readonly requests: number;
   readonly failed: number;
+  readonly slow: number;
   readonly outageMs: number;
   /** Of all faults. Absent if data was not checked. */
   readonly writes?: ChaosWrites;
@@ -221,14 +244,28 @@ export interface ChaosReport {
 export interface ChaosRow {
   readonly fault: string;
   readonly result: "recovered" | "outage-too-long" | "not-recovered" | "skipped";
-  /** False also for a `recovered` app that lost a write, or crashed without `allowCrashes`. */
+  /** False also for a `recovered` app that has `failures`. */
   readonly passed?: boolean;
+  /** Why it has not passed, the worst first. */
+  readonly failures?: readonly (
+    | "lost"
+    | "not-recovered"
+    | "lacking"
+    | "outage-too-long"
+    | "not-checked"
+    | "crashed"
+    | "duplicated"
+    | "discarded-database"
+    | "stale"
+  )[];
   /** The tasks that failed although the fault did not hit them. */
   readonly crashes?: number;
   /** The task, node or service that was hit. */
   readonly target?: string;
   readonly requests?: number;
+  /** Without the expected failures of a standby, or of a replica that the fault hit. */
   readonly failed?: number;
+  readonly slow?: number;
   /** The longest outage. */
   readonly outageMs?: number;
   readonly lastError?: string;
@@ -238,6 +275,8 @@ export interface ChaosRow {
     readonly service: string;
     readonly task: string;
     readonly files: readonly string[];
+    /** Those of the files that belong to a SQLite database. */
+    readonly databases: readonly string[];
   }[];
   /** The random faults that were due `atMs` after this one, and ended with it. */
   readonly overlaps?: readonly (Pick<ChaosRow, "fault" | "target" | "cause"> & {

@@ -81,7 +81,8 @@ export async function startTestCluster(
       act("slow", service, "/", formatPeer(peer), ...slowFlags({ linkMs: delayMs })),
     slow: (nodes, options) => act("slow", ...[nodes].flat(), ...slowFlags(options)),
     heal: () => act("heal"),
-    chaos: (name, options) => evidence.watchChaos(name, runChaos(command, stateDir, name, options)),
+    chaos: (names, options) =>
+      evidence.watchChaos([names].flat().join(" "), runChaos(command, stateDir, names, options)),
     until: (check, options) => evidence.saveOnFailure("until", waitUntilTruthy(check, options)),
     skein: output,
     saveEvidence: (name = "test") => evidence.save(name),

@@ -70,7 +70,8 @@ describe("the files that a task has changed", () => {
 describe("the files that a fault has lost", () => {
   const task = (run: string, files: Record<string, string>, service = "web"): TaskChanges => {
     const names = { id: "t1", name: `${service}.1`, service, node: "worker-1" };
-    return { ...names, run, files: new Map(Object.entries(files)) };
+    const changes = Object.entries(files).map(([path, digest]) => [path, { digest }] as const);
+    return { ...names, run, files: new Map(changes) };
   };
   const lose = (...after: TaskChanges[]) =>
     listLostFiles([task("a", { db: "1", dist: "2" }), task("b", {})], after).map((t) => t.paths);

@@ -5,7 +5,7 @@ import { join, relative } from "node:path";
 import { BUNDLE_PACKAGE_PATH } from "@skein/common/bundle/packages";
 import { findTaskCopy } from "@skein/common/system/bundle/task-copy";
 import { encodeFileName, listFileNames } from "@skein/common/system/fs/file-names";
-import { isDisposableFile } from "./disposable-files.ts";
+import { isDisposableFile, isSqliteFile } from "./disposable-files.ts";
 import { getNodeDirectory } from "./paths.ts";
 import { listRunningTasks } from "./processes.ts";
 
@@ -13,10 +13,15 @@ import { listRunningTasks } from "./processes.ts";
 const COMPARED_BYTES_MAX = 16 * 1024 * 1024;
 /** The start of a file tells what kind it is. */
 const HEAD_BYTES = 512;
-const DELETED = "deleted";
+const DELETED: ChangedFile = { digest: "deleted" };
 
-/** The digest of each file's content, by its path from the task's working directory. */
-export type ChangedFiles = ReadonlyMap<string, string>;
+export interface ChangedFile {
+  readonly digest: string;
+  readonly isSqlite?: boolean;
+}
+
+/** By the path from the task's working directory. */
+export type ChangedFiles = ReadonlyMap<string, ChangedFile>;
 
 export interface TaskChanges {
   readonly id: string;
@@ -31,6 +36,8 @@ export interface TaskChanges {
 
 export interface LostFiles extends Omit<TaskChanges, "files"> {
   readonly paths: readonly string[];
+  /** Those of the paths that belong to a SQLite database. */
+  readonly databases: readonly string[];
 }
 
 /** Has every running task of these nodes. One without a copy has no files. */
@@ -64,15 +71,18 @@ export function listLostFiles(
   return ended.flatMap(({ files, ...task }) => {
     const successors = started.filter(({ service }) => service === task.service);
     const isLost = (path: string): boolean =>
-      successors.every((successor) => successor.files.get(path) !== files.get(path));
+      successors.every(
+        (successor) => successor.files.get(path)?.digest !== files.get(path)?.digest,
+      );
     const paths = [...files.keys()].filter(isLost);
-    return paths.length === 0 ? [] : [{ ...task, paths }];
+    const databases = paths.filter((path) => files.get(path)?.isSqlite);
+    return paths.length === 0 ? [] : [{ ...task, paths, databases }];
   });
 }
 
 /** The files that a task has added, changed or deleted, without the disposable ones. */
 export function listChangedFiles(taskDirectory: string): ChangedFiles {
-  const changed = new Map<string, string>();
+  const changed = new Map<string, ChangedFile>();
   const copy = findTaskCopy(taskDirectory);
   // The node writes this record after the copy, and before the command begins.
   const startedMs = readStats(join(taskDirectory, "task.json"))?.mtimeMs;
@@ -92,8 +102,8 @@ export function listChangedFiles(taskDirectory: string): ChangedFiles {
       const deleted = isTouched ? listNames(original).filter((name) => !names.has(name)) : [];
       for (const name of deleted) addDeleted(join(path, name), isCache);
     } else if (stats.isFile() && isTouched) {
-      const digest = digestChange(own, original, { path: show(path), isInCache });
-      if (digest !== undefined) changed.set(show(path), digest);
+      const change = readChange(own, original, { path: show(path), isInCache });
+      if (change !== undefined) changed.set(show(path), change);
     }
   };
 
@@ -109,14 +119,19 @@ export function listChangedFiles(taskDirectory: string): ChangedFiles {
 }
 
 /** Undefined if the file is as it was, or is disposable. */
-function digestChange(
+function readChange(
   own: string,
   original: string,
   place: { readonly path: string; readonly isInCache: boolean },
-): string | undefined {
+): ChangedFile | undefined {
   const head = readStart(own, HEAD_BYTES)?.toString("latin1");
   if (head === undefined || isDisposableFile({ ...place, head })) return undefined;
 
+  const digest = digestChange(own, original);
+  return digest === undefined ? undefined : { digest, isSqlite: isSqliteFile(head) };
+}
+
+function digestChange(own: string, original: string): string | undefined {
   const [size = 0, originalSize] = [own, original].map((path) => readStats(path)?.size);
   if (size === 0 && originalSize === undefined) return undefined;
   if (size > COMPARED_BYTES_MAX) return `written at ${readStats(own)?.ctimeMs}`;

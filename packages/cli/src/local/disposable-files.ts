@@ -22,9 +22,13 @@ const LOG_PATH = /(^|\/)logs?\/|\.log([.-][\d.-]+)?$/i;
 /** They describe a process, and end with it. SQLite rebuilds its `-shm` index. */
 const PROCESS_PATH = /\.(pid|lock)$|-shm$/;
 
+export function isSqliteFile(head: string): boolean {
+  return SQLITE_HEADS.some((start) => head.startsWith(start));
+}
+
 /** The first case that fits decides. Git's ignore rules say nothing: they list databases too. */
 export function isDisposableFile({ path, head, isInCache }: WrittenFile): boolean {
-  if (SQLITE_HEADS.some((start) => head.startsWith(start))) return false;
+  if (isSqliteFile(head)) return false;
   if (isInCache || CACHE_PATH.test(path)) return true;
   // A database's own log is binary, as LevelDB's 000003.log is.
   if (LOG_PATH.test(path)) return !head.includes("\0");

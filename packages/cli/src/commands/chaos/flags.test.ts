@@ -1,6 +1,13 @@
 import { execFileSync } from "node:child_process";
+import { ok } from "@skein/common/result";
 import { expect } from "chai";
-import { type ChaosFlags, findFlagError, formatChaosArguments, selectFaults } from "./flags.ts";
+import {
+  type ChaosFlags,
+  findFlagError,
+  formatChaosArguments,
+  formatSelector,
+  selectFaults,
+} from "./flags.ts";
 import { listLinkFaults, listUncutLinks } from "./links.ts";
 import { formatFault, listFaults } from "./plan.ts";
 
@@ -21,8 +28,8 @@ describe("the flags of skein chaos", () => {
   };
 
   it("select and skip faults", () => {
-    expect(select({ only: "cut-link" })).to.equal("cut-link:web/:5432 cut-link:web/api");
-    expect(select({ only: "cut-link:web", skip: ["cut-link:web/api"] })).to.equal(
+    expect(select({ only: ["cut-link"] })).to.equal("cut-link:web/:5432 cut-link:web/api");
+    expect(select({ only: ["cut-link:web"], skip: ["cut-link:web/api"] })).to.equal(
       "cut-link:web/:5432",
     );
     expect(select({ skip: ["cut-link", "kill-task:web"] })).to.equal(
@@ -31,8 +38,33 @@ describe("the flags of skein chaos", () => {
     expect(select({ skip: ["cut-link"] }, listFaults(["web"], []))).to.include("kill-task:web");
     expect(select({ random: 1000 })).not.to.include("restart");
     expect(select({ skip: ["cut"] })).to.include("no such fault: cut\n");
-    expect(select({ only: "restart", skip: ["restart"] })).to.include("leaves no fault");
-    expect(select({ only: "restart", random: 1000 })).to.include("--random draws no restart");
+    expect(select({ only: ["restart"], skip: ["restart"] })).to.include("leaves no fault");
+    expect(select({ only: ["restart"], random: 1000 })).to.include("--random draws no restart");
+  });
+
+  it("select several faults, and refuse one that does not exist", () => {
+    expect(select({ only: ["restart", "kill-task:web"] })).to.equal("kill-task:web restart:web");
+    expect(select({ only: ["restart", "kill-task:db"] })).to.include("no such fault: kill-task:db");
+  });
+
+  it("repeat a fault on its own replica, with the flags that decide the verdict", () => {
+    const tasks = [1, 2].map((n) => ({
+      id: "",
+      name: `db.${n}`,
+      service: "db",
+      node: `w${n}`,
+      volume: "v",
+    }));
+    const faults = listFaults(["db"], tasks);
+    for (const fault of faults) {
+      expect(selectFaults(faults, { only: [formatSelector(fault)] })).to.eql(ok([fault]));
+    }
+
+    const flags = { allowDuplicates: true, allowDiscardedDatabases: true, staleReads: false };
+    expect(formatChaosArguments(["web", "db"], { only: ["cut-node:db.1"], ...flags })).to.equal(
+      "chaos web db --only cut-node:db.1 --allow-duplicates --allow-discarded-databases " +
+        "--no-stale-reads",
+    );
   });
 
   it("are refused if they make no sense", () => {
@@ -40,6 +72,7 @@ describe("the flags of skein chaos", () => {
       [{ write: "a" }, "need each other"],
       [{ list: "a" }, "need each other"],
       [{ write: "a", list: " " }, "--list is empty"],
+      [{ staleReads: false }, "--no-stale-reads needs --write"],
       [{ seed: 0 }, "--seed needs --random"],
       [{ random: 0 }, "between 1s and 4h"],
       [{ random: 10 ** 12 }, "between 1s and 4h"],
@@ -50,7 +83,7 @@ describe("the flags of skein chaos", () => {
 
   it("reach a shell unchanged when a run is repeated", () => {
     const write = `curl "x?id=$SKEIN_ID" -d 'it''s'`;
-    const line = formatChaosArguments("web", { write, list: "a | b", random: 1500, seed: 0 });
+    const line = formatChaosArguments(["web"], { write, list: "a | b", random: 1500, seed: 0 });
     const words = String(execFileSync("sh", ["-c", `printf '%s\\n' ${line}`])).split("\n");
     const random = ["--random", "1.5s", "--seed", "0"];
     expect(words).to.eql(["chaos", "web", ...random, "--write", write, "--list", "a | b", ""]);

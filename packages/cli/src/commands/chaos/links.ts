@@ -2,7 +2,7 @@
 import { isSameLink } from "@skein/common/model/link-faults";
 import type { Dependency } from "../local/dependencies.ts";
 import type { Fault } from "./plan.ts";
-import type { Untested } from "./report.ts";
+import type { Untested } from "./reach.ts";
 
 /** Two services that use each other have one link. */
 export function listLinkFaults(

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { decideOutcome, isTrafficSteady, mayEndInTime, type Trial } from "./outcome.ts";
 import type { ChaosTask, Fault } from "./plan.ts";
-import { buildTrial, CRASH, parseTraffic, STRICT } from "./testing.ts";
+import { buildTrial, CRASH, parseReplicaTraffic, parseTraffic, STRICT } from "./testing.ts";
 
 describe("the outcome of a fault", () => {
   const cases = [
@@ -73,7 +73,58 @@ describe("the outcome of a fault", () => {
   });
 });
 
+describe("the outcome of writes through each replica", () => {
+  const judge = (lanes: Record<string, string>) => {
+    const traffic = parseReplicaTraffic(lanes);
+    const trial = buildTrial("", { traffic, isRecovered: isTrafficSteady(traffic, 0) });
+    const { failed, outageMs, result } = decideOutcome(trial, STRICT);
+    return [failed, outageMs, result];
+  };
+  const cases: [string, Record<string, string>, [number, number, string]][] = [
+    ["standbys that refuse", { a: "........", b: "rrrrrrrr" }, [0, 0, "recovered"]],
+    ["a failover", { a: "..rrrrrrrrr", b: "rrrrr......" }, [7, 1500, "recovered"]],
+    [
+      "a primary that hangs for good",
+      { a: "..hhhhhhhhh", b: "rrrrr......" },
+      [3, 1500, "recovered"],
+    ],
+    ["no new primary", { a: "..rrrrrr", b: "rrrrrrrr" }, [12, 2510, "not-recovered"]],
+    [
+      "a primary that is cut off",
+      { a: "..cccccccccc", b: "rrrrrrrrrrrr" },
+      [10, 4510, "not-recovered"],
+    ],
+    ["a member that hangs on the cut side", { a: "..HHHHHH", b: "........" }, [0, 0, "recovered"]],
+    ["all replicas on the cut side", { a: "cccccccc", b: "cccccccc" }, [0, 0, "recovered"]],
+    ["a rolling restart", { a: ".rr.....", b: "....rr.." }, [0, 0, "recovered"]],
+    ["a replica that no fault hit", { a: "........", b: "..xxxxxx" }, [6, 2510, "not-recovered"]],
+    ["an outage of the balanced URL", { "": ".xx......", a: "........." }, [2, 510, "recovered"]],
+    ["a balanced URL that works", { "": "........", a: "rrrrrrrr" }, [0, 0, "recovered"]],
+  ];
+  for (const [name, lanes, expected] of cases) {
+    it(`${name}: ${expected.join(", ")}`, () => expect(judge(lanes)).to.eql(expected));
+  }
+});
+
 describe("the cause of an outage", () => {
+  it("is the lost majority, if the faults of a round took it together", () => {
+    const tasks = [1, 2, 3].map((n) => ({
+      id: "",
+      name: `db.${n}`,
+      service: "db",
+      node: `w${n}`,
+      volume: "v",
+    }));
+    const hit = (at: number) =>
+      ({ kind: "kill-node", service: "db", target: "", tasks: tasks.slice(at, at + 1) }) as const;
+    const findCause = (overlaps: Trial["overlaps"]) =>
+      decideOutcome(buildTrial("x.....", { fault: hit(0), tasks, overlaps }), STRICT).cause;
+    expect(findCause([{ fault: hit(2), atMs: 1 }])).to.include(
+      "majority of db was gone: db.1 and db.3",
+    );
+    expect(findCause([])).to.equal(undefined);
+  });
+
   const first = { id: "1", name: "db.1", service: "db", node: "w1" };
   const second = { ...first, id: "2", name: "db.2" };
   const stored = { ...first, volume: "data" };

@@ -1,6 +1,14 @@
 /** Decides how the app fared during a fault, and why. Pure. */
-import { classifyWrites, type WriteCheck } from "./comparison.ts";
-import { type ChaosTask, type Fault, type Hazard, isNodeFault, type PlannedFault } from "./plan.ts";
+import { formatList } from "@skein/dashboard/model/format";
+import { classifyWrites, type Read, type WriteCheck } from "./comparison.ts";
+import {
+  type ChaosTask,
+  type Fault,
+  type Hazard,
+  isMember,
+  isNodeFault,
+  type PlannedFault,
+} from "./plan.ts";
 
 /** An outage ends after this long without a bad request. One broken replica of two is an outage. */
 export const STEADY_MS = 2000;
@@ -17,7 +25,11 @@ export interface Sample {
   readonly id?: string | undefined;
   /** The replica that it went to, such as `web.1`. Undefined for the balanced URL. */
   replica?: string | undefined;
-  /** A fault had hit that replica, so a failure is expected and is no outage. */
+  /** The write was meant for that replica, but is not known to have gone only there. */
+  isAstray?: boolean;
+  /** Its failure is no outage while the app takes other writes. See `mayReplicaFail`. */
+  mayFail?: boolean;
+  /** The replica was on the cut side of a partition, so its success proves nothing either. */
   isCutOff?: boolean;
   endedAt?: number;
   error?: string | undefined;
@@ -54,6 +66,8 @@ export interface DiscardedFiles {
   readonly service: string;
   readonly task: string;
   readonly files: readonly string[];
+  /** Those of the files that belong to a SQLite database. */
+  readonly databases: readonly string[];
 }
 
 /** All that was observed of one fault, and of those that overlapped it. */
@@ -74,32 +88,102 @@ export interface Trial {
   readonly exits: readonly TaskExit[];
   /** When a link was healed. No app can be asked to work without its only database. */
   readonly healedAt?: number | undefined;
+  /** When the faults began to be undone. */
+  readonly undoneAt?: number;
   /** Undefined if the run has no write. */
   readonly writes?: WriteCheck | undefined;
+  readonly reads?: readonly Read[] | undefined;
   readonly discarded: readonly DiscardedFiles[];
 }
 
 export interface Tolerance {
   readonly outageMsMax: number | undefined;
   readonly allowsCrashes: boolean;
+  readonly allowsDuplicates: boolean;
+  readonly allowsDiscardedDatabases: boolean;
+  readonly allowsStaleReads: boolean;
 }
+
+/** A reason for which a fault does not pass. */
+export type Failure =
+  | "lost"
+  | "not-recovered"
+  | "lacking"
+  | "outage-too-long"
+  | "not-checked"
+  | "crashed"
+  | "duplicated"
+  | "discarded-database"
+  | "stale";
 
 export interface FaultOutcome {
   /** Describes the traffic. It is `recovered` also after a crash or a lost write. */
   readonly result: "recovered" | "outage-too-long" | "not-recovered";
   readonly passed: boolean;
+  /** The worst comes first. */
+  readonly failures: readonly Failure[];
   readonly crashes: number;
   readonly requests: number;
+  /** Without the failures that were expected. */
   readonly failed: number;
+  /** They succeeded or were still open, and count for the outage. */
+  readonly slow: number;
   readonly outageMs: number;
   readonly lastError: string | undefined;
   readonly cause: string | undefined;
 }
 
-function listOutages({ samples, now, slowMs }: Traffic): readonly { from: number; to: number }[] {
+function isBad({ startedAt, endedAt, error }: Sample, { now, slowMs }: Traffic): boolean {
+  return error !== undefined || (endedAt ?? now) - startedAt > slowMs;
+}
+
+/**
+ * Returns the samples that tell whether the app is up. If writes go to the balanced URL, those to
+ * single replicas do not. Otherwise the cut side does not, unless the app has no other side.
+ */
+function listTellingSamples({ samples }: Traffic): readonly Sample[] {
+  if (samples.some(({ isWrite, replica }) => isWrite && replica === undefined)) {
+    return samples.filter(({ replica }) => replica === undefined);
+  }
+  const cutOff = new Map(samples.flatMap(({ replica }) => (replica ? [[replica, false]] : [])));
+  return samples.filter(({ replica, isCutOff = false }) => {
+    if (replica !== undefined) cutOff.set(replica, isCutOff);
+    return !isCutOff || [...cutOff.values()].every(Boolean);
+  });
+}
+
+/**
+ * Returns the failed and slow samples, each with the time until which it counts. One that may fail
+ * counts only while every replica fails, except those that are cut off.
+ */
+export function listBadSamples(traffic: Traffic): ReadonlyMap<Sample, number> {
+  const telling = new Set(listTellingSamples(traffic));
+  const bad = new Map<Sample, number>();
+  // A replica is up until its first write shows otherwise.
+  const up = new Set([...telling].flatMap(({ replica }) => replica ?? []));
+  let whileDown: Sample[] = [];
+
+  for (const sample of traffic.samples) {
+    const { replica = "", startedAt, endedAt } = sample;
+    if (!telling.has(sample)) up.delete(replica);
+    else if (isBad(sample, traffic)) {
+      up.delete(replica);
+      if (sample.mayFail && up.size > 0) continue;
+      bad.set(sample, endedAt ?? traffic.now);
+      if (sample.mayFail) whileDown.push(sample);
+    } else if (replica !== "" && endedAt !== undefined) {
+      up.add(replica);
+      // A write may hang on one replica long after another has taken over.
+      for (const each of whileDown) bad.set(each, Math.min(bad.get(each) ?? 0, startedAt));
+      whileDown = [];
+    }
+  }
+  return bad;
+}
+
+function listOutages(traffic: Traffic): readonly { from: number; to: number }[] {
   const outages: { from: number; to: number }[] = [];
-  for (const { startedAt, endedAt = now, error } of samples) {
-    if (error === undefined && endedAt - startedAt <= slowMs) continue;
+  for (const [{ startedAt }, endedAt] of listBadSamples(traffic)) {
     const last = outages.at(-1);
     if (last && startedAt - last.to < STEADY_MS) last.to = Math.max(last.to, endedAt);
     else outages.push({ from: startedAt, to: endedAt });
@@ -110,7 +194,9 @@ function listOutages({ samples, now, slowMs }: Traffic): readonly { from: number
 /** Whether the app works now. Only requests after `since` count as proof. */
 export function isTrafficSteady(traffic: Traffic, since: number): boolean {
   const from = Math.max(since, listOutages(traffic).at(-1)?.to ?? since);
-  const good = traffic.samples.filter(({ startedAt, endedAt }) => startedAt >= from && endedAt);
+  const good = listTellingSamples(traffic).filter(
+    (sample) => sample.startedAt >= from && sample.endedAt && !isBad(sample, traffic),
+  );
   const counts = groupSamples(traffic.samples).map(
     ([first]) => good.filter(({ isWrite }) => isWrite === first?.isWrite).length,
   );
@@ -135,30 +221,52 @@ export function mayEndInTime(traffic: Traffic, limitMs: number): boolean {
 }
 
 export function decideOutcome(trial: Trial, tolerance: Tolerance): FaultOutcome {
-  const { traffic, isRecovered, exits, writes, healedAt = 0 } = trial;
-  const { outageMsMax = Infinity, allowsCrashes } = tolerance;
-  const errors = traffic.samples.flatMap(({ error }) => error ?? []);
+  const { traffic, isRecovered, exits, healedAt = 0 } = trial;
+  const { outageMsMax = Infinity } = tolerance;
+  const bad = [...listBadSamples(traffic).keys()];
+  const errors = bad.flatMap(({ error }) => error ?? []);
+  const outages = listOutages(traffic);
   const measureOutage = (since: number): number =>
-    Math.ceil(
-      Math.max(0, ...listOutages(traffic).map(({ from, to }) => to - Math.max(from, since))),
-    );
+    Math.ceil(Math.max(0, ...outages.map(({ from, to }) => to - Math.max(from, since))));
   const outageMs = measureOutage(0);
-  const keepsWrites = writes === undefined || classifyWrites(writes) === "kept";
-  const crashes = exits.filter(({ isCrash }) => isCrash);
 
   const recovered = measureOutage(healedAt) > outageMsMax ? "outage-too-long" : "recovered";
   const result = isRecovered ? recovered : "not-recovered";
+  const failures = listFailures(trial, result, tolerance);
   const isUndisturbed = isRecovered && outageMs === 0;
   return {
     result,
-    passed: result === "recovered" && keepsWrites && (allowsCrashes || crashes.length === 0),
-    crashes: crashes.length,
+    passed: failures.length === 0,
+    failures,
+    crashes: exits.filter(({ isCrash }) => isCrash).length,
     requests: traffic.samples.length,
     failed: errors.length,
+    slow: bad.length - errors.length,
     outageMs,
     lastError: errors.at(-1),
     cause: describeCrashes(exits) ?? (isUndisturbed ? undefined : findOutageCause(trial)),
   };
+}
+
+function listFailures(
+  { writes, exits, discarded }: Trial,
+  result: FaultOutcome["result"],
+  tolerance: Tolerance,
+): readonly Failure[] {
+  const data = writes && classifyWrites(writes);
+  const hasDatabase = discarded.some(({ databases }) => databases.length > 0);
+  const cases: readonly (readonly [Failure, boolean])[] = [
+    ["lost", data === "lost"],
+    ["not-recovered", result === "not-recovered"],
+    ["lacking", data === "lacking"],
+    ["outage-too-long", result === "outage-too-long"],
+    ["not-checked", data === "not-checked"],
+    ["crashed", !tolerance.allowsCrashes && exits.some(({ isCrash }) => isCrash)],
+    ["duplicated", !tolerance.allowsDuplicates && Boolean(writes?.duplicated.length)],
+    ["discarded-database", !tolerance.allowsDiscardedDatabases && hasDatabase && data !== "kept"],
+    ["stale", !tolerance.allowsStaleReads && Boolean(writes?.stale.length)],
+  ];
+  return cases.flatMap(([failure, applies]) => (applies ? failure : []));
 }
 
 export function describeCrashes(exits: readonly TaskExit[]): string | undefined {
@@ -173,9 +281,28 @@ function findOutageCause(trial: Trial): string | undefined {
     return pending ?? "all tasks run, so the app may hold a dead connection or an old address";
   }
 
+  const minority = findLostMajority(trial);
+  if (minority) return minority;
+
   const causes = listInjected(trial).flatMap((fault) => findWeakness(fault, trial) ?? []);
   if (causes.length > 0) return [...new Set(causes)].join("; ");
   return hasFailedOver ? undefined : pending;
+}
+
+/** Each fault of a round may be harmless alone. */
+function findLostMajority(trial: Trial): string | undefined {
+  const members = trial.tasks.filter((task) => isMember(task, trial.tasks));
+  const hit = listInjected(trial)
+    .filter((fault) => isNodeFault(fault) || fault.kind === "kill-task")
+    .flatMap(({ tasks }) => tasks.map(({ name }) => name));
+
+  for (const service of new Set(members.map((task) => task.service))) {
+    const all = new Set(members.flatMap((task) => (task.service === service ? task.name : [])));
+    const gone = [...all].filter((name) => hit.includes(name)).sort();
+    if (gone.length < 2 || gone.length * 2 < all.size) continue;
+    return `the majority of ${service} was gone: ${formatList(gone)} of ${all.size} replicas`;
+  }
+  return undefined;
 }
 
 function findWeakness(fault: PlannedFault, { tasks, hasFailedOver }: Trial): string | undefined {

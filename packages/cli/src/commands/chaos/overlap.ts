@@ -7,6 +7,7 @@ import { findTaskProcess, type InjectionTarget, withFault } from "./inject.ts";
 import type { Overlap } from "./outcome.ts";
 import type { RunProgress } from "./output/progress.ts";
 import { type ChaosView, type Fault, type Hazard, type PlannedFault, planFault } from "./plan.ts";
+import type { ProbeSession } from "./probe.ts";
 import type { Round } from "./schedule.ts";
 import { type ChaosCluster, fetchChaosView } from "./view.ts";
 
@@ -25,6 +26,7 @@ export interface FaultTarget extends InjectionTarget {
 export async function injectRound<T>(
   app: FaultTarget,
   round: PlannedRound,
+  session: ProbeSession,
   observe: () => Promise<T>,
 ): Promise<readonly [T, readonly Overlap[]]> {
   const since = performance.now();
@@ -43,6 +45,7 @@ export async function injectRound<T>(
       return app.exits.watch(fault, injectNext);
     };
     app.progress.beginFault(fault);
+    session.beginFault(fault);
     return withFault(app, fault, hold, active);
   };
   const injectNext = async (): Promise<T> => {
@@ -58,6 +61,7 @@ export async function injectRound<T>(
   };
   const observed = await inject(round.fault);
   app.progress.endFaults();
+  session.endFaults();
   return [observed, overlaps];
 }
 

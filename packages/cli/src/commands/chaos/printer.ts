@@ -2,11 +2,13 @@
 import { writeFileSync } from "node:fs";
 import { BugError } from "@skein/common/assert";
 import { errorMessage } from "@skein/common/error-message";
+import { formatList } from "@skein/dashboard/model/format";
 import { removeColours } from "../../output/terminal.ts";
 import type { TimedText } from "../evidence/format.ts";
 import { describeEvidence, readEvidenceMask, saveEvidence, savePage } from "../evidence/save.ts";
 import { CommandError, findLocalCluster, print, printJson, printNotice } from "../shared/target.ts";
 import type { ChaosFlags } from "./flags.ts";
+import type { WriteLedger } from "./ledger.ts";
 import { formatPage } from "./output/html.ts";
 import { formatJunit } from "./output/junit.ts";
 import { type FaultSpan, RunProgress } from "./output/progress.ts";
@@ -72,7 +74,7 @@ export class RunPrinter {
     const { probe, flags, tolerance } = run;
     const format = { faults, tolerance };
     this.#started = { run, format };
-    const writes = probe.ledger && `it has stored ${probe.ledger.acknowledged.length} writes`;
+    const writes = probe.ledger && describeWrites(probe.ledger);
     const proofs = [...probe.pages.map(({ url }) => url), probe.check ?? [], writes ?? []].flat();
     this.#log([`${this.#name} works without a fault: ${proofs.join(", ")}`]);
     if (flags.seed !== undefined) this.#announce(`The faults are drawn from --seed ${flags.seed}`);
@@ -193,6 +195,12 @@ export class RunPrinter {
     this.#log([line]);
     if (this.#flags.json) printNotice(line);
   }
+}
+
+function describeWrites({ acknowledged, writePlan }: WriteLedger): string {
+  const replicas = writePlan.routes.flatMap(({ replica }) => replica ?? []);
+  const through = replicas.length > 0 ? `, sent to ${formatList(replicas)}` : "";
+  return `it has stored ${acknowledged.length} writes${through}`;
 }
 
 function describeError(message: string): Ending {

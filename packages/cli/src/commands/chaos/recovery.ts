@@ -92,10 +92,13 @@ export class RecoveryWatcher {
   }
 
   /** An app may work while a member is still broken. The next fault would then be a second one. */
-  async passHealthChecks(faults: readonly PlannedFault[]): Promise<boolean> {
+  async awaitReplicas(
+    faults: readonly PlannedFault[],
+    findSilent: () => string | undefined,
+  ): Promise<boolean> {
     const taskIds = faults.flatMap(({ tasks }) => tasks.map(({ id }) => id));
     const stale = { taskIds, until: Date.now() };
-    const findPending = () => findPendingCheck(this.#app, stale);
+    const findPending = async () => findSilent() ?? findPendingCheck(this.#app, stale);
     return (await findPending()) === undefined || this.settle(this.#app.timeoutMs, findPending);
   }
 

@@ -1,15 +1,17 @@
 import type { ApiService, ApiServiceSpec } from "@skein/common/api/objects";
 import { expect } from "chai";
-import type { WriteCheck } from "./comparison.ts";
+import { mergeWriteChecks, type WriteCheck } from "./comparison.ts";
+import type { Tolerance, Trial } from "./outcome.ts";
 import type { Fault } from "./plan.ts";
 import {
   formatSummary,
   listWarnings,
   type ObservedRun,
   type Step,
+  settleLosses,
   summarizeRun,
 } from "./report.ts";
-import { formatCells } from "./rows.ts";
+import { formatCells, formatStep } from "./rows.ts";
 import { buildResponse, buildTrial, CRASH, STRICT } from "./testing.ts";
 
 const service = (Name: string, more: ApiServiceSpec = {}): ApiService =>
@@ -55,16 +57,25 @@ describe("the report of skein chaos", () => {
     const crashed = buildTrial("x.....", { exits: [CRASH] });
     expect(describe(buildTrial("....."))).to.equal("recovered");
     expect(describe(buildTrial("x....."))).to.equal("recovered after an outage");
+    expect(describe(buildTrial("s........."))).to.equal("recovered after slow requests");
     expect(describe(crashed)).to.equal("crashed");
     expect(describe(crashed, true)).to.equal("recovered after a crash and an outage");
     expect(summarizeRun(observe([crashed])).counts).to.eql({ passed: 0, failed: 1, skipped: 0 });
   });
 
   it("passes only if every acknowledged write was found", () => {
-    const kept = { acknowledged: 1200, lost: [], lostEarlier: 0, duplicated: [] };
+    const kept = { ...mergeWriteChecks([]), acknowledged: 1200 };
     const cases: [Partial<WriteCheck>, boolean, string, string][] = [
       [{}, true, "recovered", "Lost none of 1,200 acknowledged writes."],
-      [{ duplicated: ["a"] }, true, "recovered, but duplicated 1 write", "Duplicated: 1."],
+      [{ duplicated: ["a"] }, false, "duplicated 1 write", "Duplicated: 1."],
+      [
+        { lacking: [{ replica: "db.2", ids: ["a"] }] },
+        false,
+        "db.2 lacks 1 write",
+        "db.2 lacks 1 of",
+      ],
+      [{ stale: [{ reads: 2 }] }, true, "recovered, but served 2 stale reads", "Stale reads: 2."],
+      [{ unchecked: ["db.2"] }, true, "recovered", "Lost none"],
       [{ lost: ["a", "b"] }, false, "lost 2 writes", "Lost 2 of 1,200 acknowledged writes."],
       [{ acknowledged: 0 }, false, "data not checked", "no write was acknowledged"],
       [{ error: "the list failed" }, false, "data not checked", "because the list failed"],
@@ -77,9 +88,48 @@ describe("the report of skein chaos", () => {
     }
   });
 
+  it("blames no fault for an ID that arrived, but counts the read that lacked it", () => {
+    const reads = [{ replica: "web.1", startedAt: 0, endedAt: 1, missing: ["a"] }];
+    const lose = (...lost: string[]) =>
+      buildTrial(".....", { reads, writes: { ...mergeWriteChecks([]), acknowledged: 9, lost } });
+    const steps = settleLosses([lose("a", "b"), lose("c"), lose("a")], ["a", "c"]);
+    expect(steps.map((step) => formatCells(step, STRICT).at(-1))).to.eql([
+      "recovered, but served 1 stale read",
+      "lost 1 write",
+      "lost 1 write",
+    ]);
+  });
+
+  it("names the flag that changes a verdict", () => {
+    const kept = { ...mergeWriteChecks([]), acknowledged: 1 };
+    const discarded = [{ service: "web", task: "web.1", files: ["a.db"], databases: ["a.db"] }];
+    const show = (more: Partial<Trial>, tolerance: Partial<Tolerance> = {}): string => {
+      const trial = buildTrial(".....", more);
+      const format = { tolerance: { ...STRICT, ...tolerance }, faults: [trial.fault] };
+      return formatStep(trial, format, "again").join("\n");
+    };
+
+    const twice = { writes: { ...kept, duplicated: ["a"] } };
+    expect(show(twice)).to.include("add --allow-duplicates\n  Repeat");
+    expect(show(twice, { allowsDuplicates: true }))
+      .to.include("but duplicated")
+      .and.not.include("Repeat");
+    expect(show({ discarded })).to.include("add --allow-discarded-databases\n  Repeat");
+    expect(show({ discarded }, { allowsDiscardedDatabases: true })).not.to.include("Repeat");
+    expect(show({ discarded, writes: kept }))
+      .to.include("but discarded")
+      .and.not.include("Repeat");
+
+    const stale = { writes: { ...kept, stale: [{ replica: "db.1", reads: 2 }] } };
+    expect(show(stale)).to.include("Stale reads: 2 from db.1").and.not.include("Repeat");
+    expect(show(stale, { allowsStaleReads: false })).to.include("Repeat");
+  });
+
   it("calls no run a plain pass that discarded files", () => {
     const discard = (path: string) =>
-      buildTrial(".....", { discarded: [{ service: "web", task: "web.1", files: [path] }] });
+      buildTrial(".....", {
+        discarded: [{ service: "web", task: "web.1", files: [path], databases: [] }],
+      });
     const run = observe([discard("var/a.db"), buildTrial(".....")]);
     expect(formatSummary(run).at(-1)).to.include("1 passed, 1 recovered but discarded files, 0");
     expect(listWarnings("web", run).join()).to.include("data, add this to skein run: --update -v");

@@ -10,7 +10,14 @@ import {
 import { escapeLine } from "../../output/terminal.ts";
 import { formatVolumeFlags } from "../service/project-mounts.ts";
 import { getServiceName } from "../shared/requests.ts";
-import { mergeWriteChecks, type WriteCheck } from "./comparison.ts";
+import { countMissingIds } from "./catch-up.ts";
+import {
+  confirmLosses,
+  countStaleReads,
+  describeLacking,
+  mergeWriteChecks,
+  type WriteCheck,
+} from "./comparison.ts";
 import type { AppPorts } from "./find-pages.ts";
 import {
   decideOutcome,
@@ -21,18 +28,11 @@ import {
 } from "./outcome.ts";
 import type { Page } from "./page.ts";
 import { type Fault, identifyFault, type PlannedFault } from "./plan.ts";
+import { listUnreached, type Reach, type Untested } from "./reach.ts";
 import { isJobSpec } from "./view.ts";
 
 /** What became of one fault. */
 export type Step = Trial | SkippedFault;
-
-/** A service, or one of its ports, about which the run proves little. */
-export interface Untested {
-  readonly service: string;
-  readonly port?: number;
-  readonly cause: string;
-  readonly remedy: string;
-}
 
 export interface ObservedRun {
   /** With the jobs. */
@@ -45,6 +45,8 @@ export interface ObservedRun {
   readonly seed?: number | undefined;
   /** The dependencies that no fault could cut. */
   readonly uncut?: readonly Untested[];
+  /** Undefined without a write. */
+  readonly reach?: Reach | undefined;
 }
 
 export interface Summary {
@@ -54,6 +56,7 @@ export interface Summary {
   readonly counts: { readonly passed: number; readonly failed: number; readonly skipped: number };
   readonly requests: number;
   readonly failed: number;
+  readonly slow: number;
   readonly outageMs: number;
   readonly untested: readonly Untested[];
   /** Undefined if no fault had writes. */
@@ -64,6 +67,18 @@ export interface Summary {
 
 export function isTrial(step: Step): step is Trial {
   return !("skip" in step);
+}
+
+/** Keeps as lost only the IDs that never arrived, each for the last fault after which it went. */
+export function settleLosses(steps: readonly Step[], awaited: readonly string[]): readonly Step[] {
+  const lost = new Set(awaited);
+  const settle = (step: Step): Step => {
+    if (!isTrial(step) || !step.writes) return step;
+    const writes = confirmLosses(step.writes, step.reads ?? [], lost);
+    for (const id of writes.lost) lost.delete(id);
+    return { ...step, writes };
+  };
+  return steps.toReversed().map(settle).toReversed();
 }
 
 export function summarizeRun(run: ObservedRun): Summary {
@@ -83,10 +98,12 @@ export function summarizeRun(run: ObservedRun): Summary {
     counts: { passed, failed: outcomes.length - passed, skipped: skipped.length },
     requests: outcomes.reduce((sum, { requests }) => sum + requests, 0),
     failed: outcomes.reduce((sum, { failed }) => sum + failed, 0),
+    slow: outcomes.reduce((sum, { slow }) => sum + slow, 0),
     outageMs: Math.max(0, ...outcomes.map(({ outageMs }) => outageMs)),
     untested: services.flatMap((service) => [
       ...listMissedFaults(service, run),
       ...listMissedRequests(service, run),
+      ...(run.reach ? listUnreached(getServiceName(service), run.reach, trials) : []),
       ...(run.uncut ?? []).filter((link) => link.service === getServiceName(service)),
     ]),
     writes: checks.length > 0 ? mergeWriteChecks(checks) : undefined,
@@ -203,10 +220,11 @@ function describeDiscarded(service: ApiService, paths: readonly string[]): strin
 }
 
 export function formatSummary(run: ObservedRun): readonly string[] {
-  const { counts, requests, failed, outageMs, untested, writes } = summarizeRun(run);
+  const { counts, requests, failed, slow, outageMs, untested, writes } = summarizeRun(run);
   const gaps = untested.map(({ service, port, cause, remedy }) => {
     return `  ${service}${port === undefined ? "" : `, port ${port}`}: ${cause}. ${remedy}`;
   });
+  const slowOnes = slow > 0 ? `, and ${slow} ${slow === 1 ? "was" : "were"} slow` : "";
   const outage = outageMs
     ? `The longest outage lasted ${formatDuration(outageMs)}.`
     : "There was no outage.";
@@ -217,7 +235,9 @@ export function formatSummary(run: ObservedRun): readonly string[] {
     ...(gaps.length > 0 ? ["Not tested:", ...gaps] : []),
     ...listAdvice(run),
     ...(repeats > 0 ? [`Node faults left out as repeats of earlier ones: ${repeats}.`] : []),
-    ...(requests > 0 ? [`${failed} of ${requests} ${nameSamples(run)} failed. ${outage}`] : []),
+    ...(requests > 0
+      ? [`${failed} of ${requests} ${nameSamples(run)} failed${slowOnes}. ${outage}`]
+      : []),
     ...(requests > 0 ? [describeWrites(writes)] : []),
     `${describePasses(run)}, ${counts.failed} failed, ${counts.skipped} skipped`,
   ];
@@ -233,13 +253,23 @@ function nameSamples({ ports, steps }: ObservedRun): string {
 function describeWrites(writes: WriteCheck | undefined): string {
   if (!writes) return "Data was not checked. To find lost writes, add --write and --list.";
 
-  const { acknowledged, lost, duplicated, error } = writes;
-  const total = formatCount(acknowledged, "acknowledged write");
-  const twice = duplicated.length > 0 ? ` Duplicated: ${formatNumber(duplicated.length)}.` : "";
-  if (lost.length > 0) return `Lost ${formatNumber(lost.length)} of ${total}.${twice}`;
+  const counts = [
+    ["Arrived late", writes.late.length],
+    ["Duplicated", writes.duplicated.length],
+    ["Stale reads", countStaleReads(writes)],
+  ] as const;
+  const more = counts.map(([name, count]) =>
+    count > 0 ? ` ${name}: ${formatNumber(count)}.` : "",
+  );
+  const { acknowledged, lost, lacking, error } = writes;
+  const total = `${formatCount(acknowledged, "acknowledged write")}.${more.join("")}`;
+  if (lost.length > 0) return `Lost ${formatNumber(lost.length)} of ${total}`;
+  if (lacking.length > 0) {
+    return `${describeLacking(writes)} ${formatNumber(countMissingIds(writes))} of ${total}`;
+  }
   if (error !== undefined) return `Data was not fully checked, because ${error}`;
   if (acknowledged === 0) return "Data was not checked, because no write was acknowledged.";
-  return `Lost none of ${total}.${twice}`;
+  return `Lost none of ${total}`;
 }
 
 function describePasses({ steps, tolerance }: ObservedRun): string {
@@ -264,6 +294,10 @@ function listAdvice({ services, ports, steps, tolerance }: ObservedRun): readonl
   const hasCrash = steps.some((step) => isTrial(step) && step.exits.some((exit) => exit.isCrash));
   if (hasCrash && !tolerance.allowsCrashes) {
     advice.push("A crash fails the run. If the app is built to crash, add --allow-crashes.");
+  }
+  const hasStale = steps.some((step) => isTrial(step) && step.writes?.stale.length);
+  if (hasStale && tolerance.allowsStaleReads) {
+    advice.push("Stale reads pass. If the app promises none, add --no-stale-reads.");
   }
   return advice;
 }

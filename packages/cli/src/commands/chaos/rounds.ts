@@ -1,11 +1,13 @@
 /** Runs one round of faults after another, for as long as the app recovers. */
 import type { ApiService } from "@skein/common/api/objects";
 import { fail, ok, type Result } from "@skein/common/result";
+import { formatCount } from "@skein/dashboard/model/format";
 import { formatSelfCommand } from "../service/self-command.ts";
 import { callRoute } from "../shared/requests.ts";
-import { CommandError } from "../shared/target.ts";
+import { CommandError, printNotice } from "../shared/target.ts";
+import { listAwaitedIds } from "./comparison.ts";
 import type { AppPorts } from "./find-pages.ts";
-import { type ChaosFlags, formatChaosArguments } from "./flags.ts";
+import { type ChaosFlags, formatChaosArguments, formatSelector } from "./flags.ts";
 import {
   type ChaosView,
   type Fault,
@@ -16,12 +18,15 @@ import {
   planFault,
   repeatsFault,
 } from "./plan.ts";
-import { isTrial, type Step } from "./report.ts";
+import type { Reach } from "./reach.ts";
+import { isTrial, type Step, settleLosses } from "./report.ts";
 import { listFaultsAfter, type Round } from "./schedule.ts";
 import { type ChaosApp, runTrial, watchAftermath } from "./trial.ts";
 import { type ChaosCluster, fetchChaosView, listUndoCommands } from "./view.ts";
 
 export interface ChaosRun extends ChaosApp {
+  /** The services and stacks as the user gave them. */
+  readonly names: readonly string[];
   readonly name: string;
   /** With the seed, if the run is random. */
   readonly flags: ChaosFlags;
@@ -29,6 +34,8 @@ export interface ChaosRun extends ChaosApp {
   readonly found: readonly ApiService[];
   readonly ports: AppPorts | undefined;
   readonly slowMs: number;
+  /** Undefined without a write. */
+  readonly reach: Reach | undefined;
   readonly warn: (warning: string) => void;
 }
 
@@ -56,6 +63,7 @@ export async function fetchFaultlessView(
 
 /**
  * Shows a step only when the next fault begins, because a late crash still belongs to the last.
+ * While IDs are missing it shows none, because they may yet arrive.
  * `repeat` is the command that runs its round again.
  */
 export async function runRounds(
@@ -66,8 +74,17 @@ export async function runRounds(
   const steps: Step[] = [];
   const repeats: string[] = [];
   let shown = 0;
+  let isHolding = false;
+  const listAwaited = () => listAwaitedIds(run.probe.ledger?.checks ?? []);
   const showNewSteps = (): void => {
-    for (const step of steps.slice(shown)) show(step, repeats[shown++] ?? "");
+    const settled = settleLosses(steps, listAwaited());
+    for (const step of settled.slice(shown)) show(step, repeats[shown++] ?? "");
+  };
+  const onStart = (): void => {
+    const missing = listAwaited().length;
+    if (missing === 0) showNewSteps();
+    else if (!isHolding) announceHold(run, missing);
+    isHolding = missing > 0;
   };
 
   try {
@@ -77,7 +94,7 @@ export async function runRounds(
       if (round.endMs !== undefined && steps.findLast(isTrial)?.isRecovered === false) break;
       elapsedMs += round.endMs ?? 0;
       run.progress.beginRound(at + 1, rounds.length);
-      for await (const step of runRound(run, round, steps, showNewSteps)) {
+      for await (const step of runRound(run, round, steps, onStart)) {
         steps.push(step);
         repeats.push(formatRepeat(run, step.fault, elapsedMs));
       }
@@ -85,10 +102,16 @@ export async function runRounds(
 
     const last = steps.findLast(isTrial);
     if (last?.isRecovered) steps[steps.indexOf(last)] = await watchAftermath(run, last);
-    return steps;
+    return settleLosses(steps, listAwaited());
   } finally {
     showNewSteps();
   }
+}
+
+function announceHold({ progress }: ChaosRun, missing: number): void {
+  progress.clear();
+  const writes = formatCount(missing, "acknowledged write is", "acknowledged writes are");
+  printNotice(`${writes} missing. The rows follow once a queue has had time to deliver.`);
 }
 
 /** The round begins with its first fault that is not skipped. */
@@ -157,10 +180,10 @@ function describeUndo({ flags }: ChaosRun, { service }: Fault, version: number):
 }
 
 /** A random round is repeated with those before it, which have left the app as it met it. */
-function formatRepeat({ name, flags }: ChaosRun, fault: Fault, elapsedMs: number): string {
+function formatRepeat({ names, flags }: ChaosRun, fault: Fault, elapsedMs: number): string {
   const selection =
     flags.random === undefined
-      ? { only: formatFault(fault), skip: [] }
+      ? { only: [formatSelector(fault)], skip: [] }
       : { random: Math.min(flags.random, Math.floor(elapsedMs / 1000) * 1000) };
-  return `${formatSelfCommand(flags)} ${formatChaosArguments(name, { ...flags, ...selection })}`;
+  return `${formatSelfCommand(flags)} ${formatChaosArguments(names, { ...flags, ...selection })}`;
 }

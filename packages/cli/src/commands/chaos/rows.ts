@@ -1,10 +1,27 @@
 /** Formats what became of one fault, for the table and for JSON. Pure. */
 import { formatCount, formatDuration, formatList } from "@skein/dashboard/model/format";
 import { colours } from "../shared/target.ts";
-import { classifyWrites, type WriteCheck } from "./comparison.ts";
-import { decideOutcome, type Overlap, type Tolerance, type Trial } from "./outcome.ts";
+import { countMissingIds } from "./catch-up.ts";
+import {
+  countStaleReads,
+  describeLacking,
+  mergeWriteChecks,
+  type WriteCheck,
+} from "./comparison.ts";
+import {
+  decideOutcome,
+  type Failure,
+  type Overlap,
+  type Tolerance,
+  type Trial,
+} from "./outcome.ts";
 import { type Fault, formatFault } from "./plan.ts";
 import { isTrial, type Step } from "./report.ts";
+
+const ALLOWING_FLAGS: Readonly<Partial<Record<Failure, string>>> = {
+  duplicated: "--allow-duplicates",
+  "discarded-database": "--allow-discarded-databases",
+};
 
 export interface RowFormat {
   readonly tolerance: Tolerance;
@@ -31,22 +48,40 @@ export function formatCells(step: Step, tolerance: Tolerance): readonly string[]
 
 /** Names the worst that happened. */
 function formatResult(trial: Trial, tolerance: Tolerance): string {
-  const { result, passed, crashes, outageMs } = decideOutcome(trial, tolerance);
-  const { writes, discarded } = trial;
-  if (writes?.lost.length) return `lost ${formatCount(writes.lost.length, "write")}`;
-  if (result !== "recovered") return result.replaceAll("-", " ");
-  if (writes && classifyWrites(writes) !== "kept") return "data not checked";
-  if (!passed) return "crashed";
+  const { failures, crashes, failed, slow } = decideOutcome(trial, tolerance);
+  const { writes = mergeWriteChecks([]), discarded } = trial;
+  if (failures[0]) return describeFailure(failures[0], writes);
 
-  const events = [...(crashes > 0 ? ["a crash"] : []), ...(outageMs > 0 ? ["an outage"] : [])];
+  const events = [
+    ...(crashes > 0 ? ["a crash"] : []),
+    ...(failed + slow > 0 ? [failed > 0 ? "an outage" : "slow requests"] : []),
+  ];
   const flaws = [
-    ...(writes?.duplicated.length
-      ? [`duplicated ${formatCount(writes.duplicated.length, "write")}`]
-      : []),
+    ...(writes.duplicated.length > 0 ? [describeFailure("duplicated", writes)] : []),
+    ...(writes.stale.length > 0 ? [describeFailure("stale", writes)] : []),
     ...(discarded.length > 0 ? ["discarded files"] : []),
   ];
   const recovered = events.length === 0 ? "recovered" : `recovered after ${events.join(" and ")}`;
   return flaws.length === 0 ? recovered : `${recovered}, but ${flaws.join(" and ")}`;
+}
+
+function describeFailure(failure: Failure, writes: WriteCheck): string {
+  switch (failure) {
+    case "lost":
+      return `lost ${formatCount(writes.lost.length, "write")}`;
+    case "lacking":
+      return `${describeLacking(writes)} ${formatCount(countMissingIds(writes), "write")}`;
+    case "not-checked":
+      return "data not checked";
+    case "duplicated":
+      return `duplicated ${formatCount(writes.duplicated.length, "write")}`;
+    case "discarded-database":
+      return "discarded a database";
+    case "stale":
+      return `served ${formatCount(countStaleReads(writes), "stale read")}`;
+    default:
+      return failure.replaceAll("-", " ");
+  }
 }
 
 export function formatStep(step: Step, format: RowFormat, repeat: string): readonly string[] {
@@ -54,15 +89,20 @@ export function formatStep(step: Step, format: RowFormat, repeat: string): reado
   const cells = formatCells(step, tolerance);
   if (!isTrial(step)) return [alignCells(faults, cells)];
 
-  const { passed, cause, lastError } = decideOutcome(step, tolerance);
+  const { passed, failures, cause, lastError, failed, slow } = decideOutcome(step, tolerance);
+  const flags = failures.flatMap((failure) => ALLOWING_FLAGS[failure] ?? []);
+  const limit = formatDuration(step.traffic.slowMs);
   const result = cells.at(-1) ?? "";
   const paintPass = result === "recovered" ? colours.green : colours.yellow;
   const paint = passed ? paintPass : colours.red;
   const details = [
     ...(step.writes ? listWriteDetails(step.writes) : []),
+    ...listCutSide(step),
     ...step.discarded.map(({ task, files }) => `Discarded by ${task}: ${formatList(files)}`),
+    ...(slow > 0 && failed === 0 ? [`Slow: ${slow} took more than ${limit}`] : []),
     ...(cause ? [`Cause: ${cause}`] : []),
     ...(lastError ? [`Last error: ${lastError}`] : []),
+    ...(flags.length > 0 ? [`To allow this, add ${flags.join(" and ")}`] : []),
     ...(passed ? [] : [`Repeat: ${repeat}`]),
   ];
 
@@ -78,13 +118,32 @@ function describeOverlap(overlap: Overlap): string {
   return overlap.fault.kind === "cut-link" ? what : `${what} on ${overlap.fault.target}`;
 }
 
-function listWriteDetails({ lost, lostEarlier, duplicated, error }: WriteCheck): readonly string[] {
+function listWriteDetails(writes: WriteCheck): readonly string[] {
+  const { lost, lostEarlier, late, lacking, duplicated, stale, unchecked, error } = writes;
   const earlier = lostEarlier > 0 ? ` (${lostEarlier} written before this fault)` : "";
+  const reads = stale.map(({ replica, reads }) => `${reads}${replica ? ` from ${replica}` : ""}`);
+  const skipped = unchecked.length > 0 ? formatList(unchecked) : undefined;
+  const notChecked = error ?? skipped;
   return [
     ...(lost.length > 0 ? [`Lost: ${formatList(lost)}${earlier}`] : []),
+    ...lacking.map(({ replica = "a replica", ids }) => `Missing on ${replica}: ${formatList(ids)}`),
+    ...(late.length > 0 ? [`Arrived late: ${formatList(late)}`] : []),
     ...(duplicated.length > 0 ? [`Duplicated: ${formatList(duplicated)}`] : []),
-    ...(error === undefined ? [] : [`Data not checked: ${error}`]),
+    ...(reads.length > 0 ? [`Stale reads: ${reads.join(", ")}`] : []),
+    ...(notChecked === undefined ? [] : [`Data not checked: ${notChecked}`]),
   ];
+}
+
+/** Says what each replica on the cut side did with its writes before the heal. */
+function listCutSide({ traffic, undoneAt = Infinity }: Trial): readonly string[] {
+  const writes = traffic.samples.filter(({ isCutOff, isAstray }) => isCutOff && !isAstray);
+  return [...new Set(writes.map(({ replica }) => replica))].sort().map((name) => {
+    const own = writes.filter(({ replica }) => replica === name);
+    const taken = own.filter(
+      ({ endedAt = Infinity, error }) => endedAt < undoneAt && !error,
+    ).length;
+    return `Cut off: ${name} acknowledged ${taken} of ${formatCount(own.length, "write")}`;
+  });
 }
 
 function alignCells(faults: readonly Fault[], cells: readonly string[]): string {

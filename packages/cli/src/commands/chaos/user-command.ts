@@ -16,7 +16,8 @@ const STDOUT_LENGTH_MAX = 64 * 1024 * 1024;
 export function runUserCommand(
   command: string,
   signal: AbortSignal,
-  variables: Readonly<Record<string, string>> = {},
+  variables: Readonly<Record<string, string | undefined>> = {},
+  onSpawn?: (pid: number | undefined) => void,
 ): Promise<Result<string, string>> {
   const child = spawn(command, {
     shell: true,
@@ -24,6 +25,7 @@ export function runUserCommand(
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, ...variables },
   });
+  onSpawn?.(child.pid);
   const streams = [child.stdout, child.stderr];
   let [stdout, tail] = ["", ""];
 
