@@ -134,14 +134,17 @@ export class RunPrinter {
 
   /** Prints its path, and returns it. A run that has passed saves nothing else. */
   async #keepPage(evidence: string | undefined): Promise<string | undefined> {
+    const { slowMs } = this.#getStarted().run;
     const trials = this.#rows.map(({ step }) => step).filter(isTrial);
+    const lost = new Set(trials.flatMap(({ writes }) => writes?.lost ?? []));
+    const reads = trials.flatMap((trial) => trial.reads ?? []);
     const page = formatPage(await this.#buildRecord(), {
       origin: this.#origin,
-      samples: this.progress.listSamples(),
+      samples: this.progress.listSamples(slowMs),
       spans: this.progress.spans,
-      slowMs: this.#getStarted().run.slowMs,
-      lost: new Set(trials.flatMap(({ writes }) => writes?.lost ?? [])),
-      staleReads: [],
+      slowMs,
+      lost,
+      staleReads: reads.filter(({ missing }) => missing.some((id) => !lost.has(id))),
     });
     const saved = savePage(`chaos-${this.#name}`, page, evidence);
     this.#announce(

@@ -19,11 +19,12 @@ describe("the page of a chaos run", () => {
       { replica: "kv.2" },
       { url: "http://127.0.0.1:8080/" },
       { isWrite: true },
+      { replica: "kv.3", isWrite: true, isAstray: true },
       {},
     ];
     const samples = kinds.map((kind) => ({ startedAt: 1, endedAt: 2, ...kind }));
     const names = buildLanes(buildTimeline({ samples }), TEN_SECONDS, 1).map(({ name }) => name);
-    expect(names).to.eql(["checks", "http://127.0.0.1:8080/", "kv.2", "kv.10", "writes"]);
+    expect(names).to.eql(["any replica", "checks", "http://127.0.0.1:8080/", "kv.2", "kv.10"]);
   });
 
   it("shows each request by its outcome, for as long as it was open", () => {
@@ -32,7 +33,7 @@ describe("the page of a chaos run", () => {
       { startedAt: 50, endedAt: 90, id: "lost" },
       { startedAt: 100, endedAt: 2600 },
       { startedAt: 4000, endedAt: 4005, error: "500" },
-      { startedAt: 6000, endedAt: 6007, error: "500", isCutOff: true },
+      { startedAt: 6000, endedAt: 6007, error: "500", isExpected: true },
       { startedAt: 8000, abortedAt: 10_000 },
       { startedAt: 9990, abortedAt: 10_000 },
       { startedAt: 11_000, endedAt: 11_001 },

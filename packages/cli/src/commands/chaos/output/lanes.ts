@@ -1,4 +1,5 @@
 /** Sorts a run's requests into lanes, and a lane into the columns of a picture. Pure. */
+import type { Read } from "../comparison.ts";
 import type { FaultSpan, WatchedSample } from "./progress.ts";
 import type { Period } from "./record.ts";
 
@@ -11,13 +12,12 @@ export interface Timeline {
   readonly slowMs: number;
   /** The IDs of the lost writes. */
   readonly lost: ReadonlySet<string>;
-  readonly staleReads: readonly {
-    readonly replica?: string | undefined;
-    readonly startedAt: number;
-  }[];
+  readonly staleReads: readonly Pick<Read, "replica" | "startedAt">[];
 }
 
-/** A failure is `expected` at a replica that a fault has hit. */
+/** The lane of the writes and lists that went to the balanced URL, or astray. */
+const ANY_REPLICA = "any replica";
+
 export type Outcome = "ok" | "slow" | "failed" | "expected";
 
 export interface Lane {
@@ -60,7 +60,7 @@ export function buildLanes(
     if (id !== undefined && timeline.lost.has(id)) marks.lost.push(findColumn(endedAt));
   }
 
-  for (const { replica = "writes", startedAt } of timeline.staleReads) {
+  for (const { replica = ANY_REPLICA, startedAt } of timeline.staleReads) {
     if (startedAt >= from && startedAt <= to)
       getLane(replica).marks.stale.push(findColumn(startedAt));
   }
@@ -74,15 +74,15 @@ export function findEnd({ startedAt, endedAt, abortedAt }: WatchedSample): numbe
 /** Undefined for a request that Skein gave up before it had shown anything. */
 function classifySample(sample: WatchedSample, slowMs: number): Outcome | undefined {
   const isSlow = findEnd(sample) - sample.startedAt > slowMs;
-  const isOpen = sample.endedAt === undefined;
-  if (isOpen && !isSlow) return undefined;
-  if (sample.isCutOff && (isOpen || sample.error !== undefined)) return "expected";
+  if (sample.endedAt === undefined && !isSlow) return undefined;
+  if (sample.isExpected) return "expected";
   if (sample.error !== undefined) return "failed";
   return isSlow ? "slow" : "ok";
 }
 
-function nameLane({ replica, url, isWrite }: WatchedSample): string {
-  return replica ?? url ?? (isWrite ? "writes" : "checks");
+function nameLane({ replica, isAstray, url, isWrite }: WatchedSample): string {
+  if (replica !== undefined && !isAstray) return replica;
+  return url ?? (isWrite ? ANY_REPLICA : "checks");
 }
 
 function createLane(name: string, columnCount: number): Lane {

@@ -1,6 +1,6 @@
 /** Formats the line that says what a run is doing. Pure. */
-import { formatList, formatNumber } from "@skein/dashboard/model/format";
-import type { Sample } from "../outcome.ts";
+import { formatList } from "@skein/dashboard/model/format";
+import { listBadSamples, type Sample } from "../outcome.ts";
 import { formatFault, type PlannedFault } from "../plan.ts";
 
 export type Phase = "start" | "baseline" | "fault" | "recovery" | "comparison" | "aftermath";
@@ -21,9 +21,9 @@ export interface ProgressState {
 const ACTIVITIES: Readonly<Record<Exclude<Phase, "fault">, string>> = {
   start: "waiting for the app",
   baseline: "using the app",
-  recovery: "waiting for the recovery",
+  recovery: "recovering",
   comparison: "listing the IDs",
-  aftermath: "watching for a late crash",
+  aftermath: "watching the app",
 };
 
 /** The most important parts come first, because a narrow terminal cuts off the end. */
@@ -32,7 +32,7 @@ export function formatProgress(state: ProgressState): string {
   const position = round ? `${round.number}/${round.count}` : "start";
   const subject = faults.map(formatFault).join(" + ") || "no fault";
   const parts = [subject, `${Math.floor(elapsedMs / 1000)} s`, ...formatCounts(samples)];
-  return `[${position}] ${parts.join(", ")}: ${note ?? describePhase(state)}`;
+  return `[${position}] ${parts.join(", ")}: ${note || describePhase(state)}`;
 }
 
 /** Lets the library tell these lines from the command's other output. */
@@ -42,10 +42,10 @@ export function isProgressLine(line: string): boolean {
 
 function formatCounts(samples: readonly Sample[]): readonly string[] {
   if (samples.length === 0) return [];
-  const errors = samples.filter(({ error }) => error !== undefined);
-  const expected = errors.filter(({ isCutOff }) => isCutOff).length;
-  const failed = `${errors.length - expected}/${samples.length} failed`;
-  return expected === 0 ? [failed] : [failed, `${formatNumber(expected)} cut off`];
+  const bad = listBadSamples({ samples, now: 0, slowMs: Infinity }).size;
+  const expected = samples.filter(({ error }) => error !== undefined).length - bad;
+  const failed = `${bad}/${samples.length} failed`;
+  return [expected === 0 ? failed : `${failed} (+${expected} expected)`];
 }
 
 function describePhase({ phase, faults }: ProgressState): string {

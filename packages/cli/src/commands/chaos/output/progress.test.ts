@@ -6,6 +6,12 @@ import { RunProgress } from "./progress.ts";
 import { formatProgress, isProgressLine } from "./progress-line.ts";
 
 const CUT: PlannedFault = { kind: "cut-node", service: "kv", target: "worker-1", tasks: [] };
+const SAMPLES: readonly Sample[] = [
+  { replica: "kv.3" },
+  { replica: "kv.1", error: "500", mayFail: true, isCutOff: true },
+  { replica: "kv.2", error: "500", mayFail: true },
+  { replica: "kv.3", error: "500" },
+].map((sample, at) => ({ startedAt: at, endedAt: at + 1, isWrite: true, ...sample }));
 const ERASE = "\r\u001b[K";
 
 describe("the progress of a chaos run", () => {
@@ -17,20 +23,18 @@ describe("the progress of a chaos run", () => {
     return { written, progress: new RunProgress(stream as never, isJson) };
   };
 
-  it("has the faults, their clock and their counts, with the cut side's apart", () => {
+  it("has the faults, their clock and their counts, with the expected failures apart", () => {
     const line = formatProgress({
       phase: "fault",
       note: undefined,
       round: { number: 3, count: 13 },
       faults: [CUT, { ...CUT, kind: "kill-task", target: "kv.2" }],
       elapsedMs: 12_900,
-      samples: [{}, { error: "500" }, { error: "500", isCutOff: true }].map((sample) => ({
-        startedAt: 0,
-        ...sample,
-      })),
+      samples: SAMPLES,
     });
     expect(line).to.equal(
-      "[3/13] cut-node:kv + kill-task:kv, 12 s, 1/3 failed, 1 cut off: fault on worker-1 and kv.2",
+      "[3/13] cut-node:kv + kill-task:kv, 12 s, 1/4 failed (+2 expected): " +
+        "fault on worker-1 and kv.2",
     );
   });
 
@@ -41,7 +45,7 @@ describe("the progress of a chaos run", () => {
         "waiting for the app": () => undefined,
         "using the app": () => progress.beginRound(1, 2),
         "fault on worker-1": () => progress.beginFault(CUT),
-        "waiting for the recovery": () => progress.endFaults(),
+        recovering: () => progress.endFaults(),
         "listing the IDs": () => progress.enter("comparison"),
         "2 IDs\\n\\x1b[2J": () => progress.note("2 IDs\n\u001b[2J"),
       };
@@ -78,6 +82,14 @@ describe("the progress of a chaos run", () => {
     progress.watch([sample])();
     Object.assign(sample, { endedAt: 2, error: "aborted" });
     progress.stop();
-    expect(progress.listSamples()[0]).to.have.keys("startedAt", "abortedAt");
+    expect(progress.listSamples(0)[0]).to.have.keys("startedAt", "abortedAt");
+  });
+
+  it("tells the picture which failures the verdict does not count", () => {
+    const { progress } = start(false, false);
+    progress.watch(SAMPLES)();
+    progress.stop();
+    const marks = progress.listSamples(1000).map(({ isExpected = false }) => isExpected);
+    expect(marks).to.eql([false, true, true, false]);
   });
 });

@@ -1,7 +1,7 @@
 /** Shows what a run is doing, and remembers its faults and requests for the evidence. */
 import { createProgressLine, type ProgressLine } from "../../../output/progress.ts";
 import { renderLine } from "../../../output/terminal.ts";
-import type { Sample } from "../outcome.ts";
+import { listBadSamples, type Sample } from "../outcome.ts";
 import type { PlannedFault } from "../plan.ts";
 import { formatProgress, type Phase, type ProgressState } from "./progress-line.ts";
 
@@ -20,6 +20,8 @@ export interface FaultSpan {
 export interface WatchedSample extends Sample {
   /** When the probe stopped waiting for it. */
   readonly abortedAt?: number;
+  /** It did not succeed, but the verdict does not count that. */
+  readonly isExpected?: boolean;
 }
 
 export class RunProgress {
@@ -78,8 +80,15 @@ export class RunProgress {
     };
   }
 
-  listSamples(): readonly WatchedSample[] {
-    return this.#batches.flat();
+  listSamples(slowMs: number): readonly WatchedSample[] {
+    return this.#batches.flatMap((samples) => {
+      const now = samples.find(({ abortedAt }) => abortedAt)?.abortedAt ?? performance.now();
+      const bad = listBadSamples({ samples, now, slowMs });
+      return samples.map((sample) => {
+        const hasSucceeded = sample.endedAt !== undefined && sample.error === undefined;
+        return hasSucceeded || bad.has(sample) ? sample : { ...sample, isExpected: true };
+      });
+    });
   }
 
   /** Makes room for other output. The line comes back by itself. */

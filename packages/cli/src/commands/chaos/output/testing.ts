@@ -53,7 +53,14 @@ export function buildLongRun(replicas: number, rounds: number): readonly [RunRec
     const tookMs = isElecting && !fails ? 2500 : 3 + ((count * 7919) % 41);
     if (isLost) lost.add(id);
     const error = fails ? "the write exited with 1" : undefined;
-    samples.push({ startedAt, endedAt: startedAt + tookMs, id, replica, isCutOff, error });
+    samples.push({
+      startedAt,
+      endedAt: startedAt + tookMs,
+      id,
+      replica,
+      isExpected: isCutOff && fails,
+      error,
+    });
   }
 
   const rows = spans.map(
