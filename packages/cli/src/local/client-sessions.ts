@@ -1,7 +1,7 @@
 /** Finds the command that has opened a connection from this machine. It reads /proc. */
 import type { Socket } from "node:net";
-import { parseTcpTable } from "@skein/common/proc-net";
-import { readProcOrEmpty } from "@skein/common/system/process/proc-file";
+import { parseTcpTable, type TcpRow } from "@skein/common/proc-net";
+import { readProcLines } from "@skein/common/system/process/proc-file";
 import { listPids, readProcessStat } from "@skein/common/system/process/process-stat";
 import { listSocketInodes } from "@skein/common/system/process/socket-owner";
 
@@ -9,6 +9,8 @@ import { listSocketInodes } from "@skein/common/system/process/socket-owner";
 const ANCESTORS_MAX = 64;
 /** Java connects to IPv4 addresses from IPv6 sockets. A table that changes may skip a row. */
 const TABLES = ["/proc/net/tcp", "/proc/net/tcp6", "/proc/net/tcp"];
+/** About ten rows. */
+const TABLE_READ_BYTES = 1536;
 
 export type ClientEnds = Pick<
   Socket,
@@ -66,11 +68,20 @@ function findClientInodes(clients: readonly ClientEnds[]): readonly (number | un
   const keys = clients.map(
     (ends) => `${ends.remoteAddress} ${ends.remotePort} ${ends.localAddress} ${ends.localPort}`,
   );
+  const missing = new Set(keys);
   const inodes = new Map<string, number>();
-  for (const path of TABLES) {
-    if (keys.every((key) => inodes.has(key))) break;
-    for (const { address, port, peer, inode } of parseTcpTable(readProcOrEmpty(path), "connected"))
-      inodes.set(`${address} ${port} ${peer.address} ${peer.port}`, inode);
+  for (const { address, port, peer, inode } of readConnections()) {
+    const key = `${address} ${port} ${peer.address} ${peer.port}`;
+    if (missing.delete(key)) inodes.set(key, inode);
+    if (missing.size === 0) break;
   }
   return keys.map((key) => inodes.get(key));
+}
+
+/** The kernel walks its hash table only as far as it is read. That walk is most of the cost. */
+function* readConnections(): Generator<TcpRow> {
+  for (const path of TABLES) {
+    for (const lines of readProcLines(path, TABLE_READ_BYTES))
+      yield* parseTcpTable(lines, "connected");
+  }
 }

@@ -50,6 +50,26 @@ export function readProcLine(path: string): string {
   }
 }
 
+/** Yields whole lines, a few at a time, for a reader that may stop early. An error ends them. */
+export function* readProcLines(path: string, readBytes: number): Generator<string> {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    for (let rest = ""; ; ) {
+      const count = readSync(descriptor, shared, 0, readBytes, null);
+      if (count === 0) return;
+      const text = rest + shared.toString("latin1", 0, count);
+      const end = text.lastIndexOf("\n") + 1;
+      rest = text.slice(end);
+      yield text.slice(0, end);
+    }
+  } catch {
+    // The file does not exist, as without IPv6, or descriptors are short.
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
+
 /** Returns "" on any error. */
 export function readProcLink(path: string): string {
   try {
