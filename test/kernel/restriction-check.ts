@@ -18,10 +18,10 @@ import {
   type Way,
 } from "./restriction-table.ts";
 
-const USERS = "ann:$2y$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+export const USERS = "ann:$2y$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
 const LOGIN = { authorization: `Basic ${btoa("ann:secret")}` };
 /** Each restriction has the ports that follow these. */
-const FIRST_PORTS = { plain: 8100, proxy: 8200, tls: 8300 };
+export const FIRST_PORTS = { plain: 8100, proxy: 8200, tls: 8300 };
 /** Skein or the app ends every connection. This only bounds a visit that hangs. */
 const VISIT_MS_MAX = 20_000;
 
@@ -58,7 +58,7 @@ export async function findWaysAround(cluster: ReachCluster): Promise<readonly st
     await prepareCluster(cluster, site);
     const app = join(directory, "app.cjs");
     cpSync(new URL("./restriction-app.cjs", import.meta.url), app);
-    for (const body of listServices(site, [process.execPath, app, log])) {
+    for (const body of listServices(site, buildTemplate([process.execPath, app, log]))) {
       await post(cluster, "/services/create", body);
       services.push(body.Name);
     }
@@ -93,11 +93,15 @@ async function prepareCluster(cluster: ReachCluster, { nodes }: Site): Promise<v
 }
 
 /** The apps run on the second node, so what enters at the first is served at another. */
-function listServices(site: Site, Command: readonly string[]) {
-  const TaskTemplate = {
+function buildTemplate(Command: readonly string[]): object {
+  return {
     ContainerSpec: { Image: "host", Command, Labels: { "skein.network": "own" } },
     Placement: { Constraints: ["node.hostname==host-2"] },
   };
+}
+
+/** Each restriction has a plain service and one with TLS. */
+export function listServices(site: Site, TaskTemplate: object) {
   return Object.values(RESTRICTIONS).flatMap(({ labels }, at) => {
     const build = (name: string, more: Labels, firstPorts: readonly number[]) => {
       const Ports = firstPorts.map((first) => ({ TargetPort: 3000, PublishedPort: first + at }));
@@ -152,7 +156,7 @@ function listCells(
   return cells;
 }
 
-function buildRequest(way: Way, client: Client, path: string, office: string): object {
+export function buildRequest(way: Way, client: Client, path: string, office: string): object {
   const knowsPassword = client === "office" || client === "balancer";
   const headers = { "x-forwarded-for": office, ...(knowsPassword && LOGIN) };
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);

@@ -24,6 +24,48 @@ import { ServiceCounters } from "./service-counters.ts";
 /** Deadlines are rounded up to a multiple of this many milliseconds. */
 const GRID = 25;
 
+describe("a pinned client", () => {
+  const REJECTED = "no task of web is available at this replica's address";
+  const pin = (port: Port, id: number, task: string): readonly string[] =>
+    port.text(port.connections.begin(port.now, { id, publishedPort: 80, pinnedTo: taskId(task) }));
+
+  it("gets its task, also one that the table lacks, and takes no other client's turn", () => {
+    const port = new Port("a", "b");
+    expect([...port.accept(1), ...pin(port, 2, "c"), ...port.accept(3)]).to.deep.equal([
+      "connect 1.1 a",
+      "connect 2.1 c",
+      "connect 3.1 b",
+    ]);
+  });
+
+  it("is rejected at once if its task is gone, refuses or fails", () => {
+    const port = new Port("a", "b");
+    port.closedTasks.add(taskId("gone"));
+    expect(pin(port, 1, "gone")).to.deep.equal([`reject 1 ${REJECTED}`]);
+    pin(port, 2, "a");
+    expect(port.fail(2, 1)).to.deep.equal([`reject 2 ${REJECTED}`]);
+    pin(port, 3, "a");
+    port.connections.connected(port.now, 3, 1);
+    expect(port.hedge(3)).to.deep.equal([]);
+    expect(port.connections.lost(port.now, 3).map(({ kind }) => kind)).to.deep.equal(["reject"]);
+  });
+
+  it("races no other task while its own is slow, even after a new table", () => {
+    const port = new Port("a", "b");
+    pin(port, 1, "a");
+    expect([...port.after(CONNECT_HEDGE_DELAY_MS + GRID), ...port.table("a", "b", "c")]).to.eql([]);
+    expect(port.after(CONNECT_TIMEOUT_MS)).to.deep.equal(["abort 1.1", `reject 1 ${REJECTED}`]);
+  });
+
+  it("does not shorten the wait of other clients", () => {
+    const port = new Port();
+    pin(port, 1, "a");
+    port.fail(1, 1);
+    port.after(2 * BACKEND_WAIT_MS);
+    expect([...port.accept(2), ...port.after(BACKEND_WAIT_MS / 2)]).to.deep.equal([]);
+  });
+});
+
 describe("client connections and suspect backends", () => {
   it("uses only the least suspect backends", () => {
     const port = new Port("a", "busy", "down");
