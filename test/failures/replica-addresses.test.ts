@@ -44,17 +44,10 @@ function getAnswer({ name, taskId }: LocalReplica): string {
   return `${name.split(".")[1]} ${taskId}\n`;
 }
 
-async function runSteered(steering: Steering, replica: string, command: string) {
-  const run = steering.beginRun(replica);
-  const child = spawn(command, { shell: true, detached: true, stdio: ["ignore", "pipe", "pipe"] });
-  run.started(child.pid);
-  const [out] = await Promise.all([text(child.stdout), once(child, "close")]);
-  return { out, outcome: await run.end() };
-}
-
 for (const plane of selectRows({ full: ["loopback"], long: ["kernel", "rootless"] })) {
   describe(`the way to one replica on the ${plane} plane`, function () {
     this.bail(true);
+    const uid = plane === "rootless" ? NOBODY : undefined;
     let cluster: LocalCluster;
     let port: number;
     let url: string;
@@ -66,6 +59,13 @@ for (const plane of selectRows({ full: ["loopback"], long: ["kernel", "rootless"
     const steer = async (): Promise<Steering> => {
       const started = await startSteering(cluster.stateDir, ["web"]);
       return started.ok ? started.value : expect.fail(started.error);
+    };
+    const runSteered = async (steering: Steering, replica: string, command: string) => {
+      const steered = steering.beginRun(replica);
+      const child = spawn(command, { shell: true, detached: true, cwd: "/", uid });
+      steered.started(child.pid);
+      const [out] = await Promise.all([text(child.stdout), once(child, "close")]);
+      return { out, outcome: await steered.end() };
     };
     const countHolders = async () => (await findPortListeners("127.0.0.1", port)).length;
     const waitForReplicas = (what: string, fits: (replica: LocalReplica) => boolean) =>
@@ -85,7 +85,7 @@ for (const plane of selectRows({ full: ["loopback"], long: ["kernel", "rootless"
     before(async function () {
       // The other planes need root: for namespaces, or to become another user.
       if (plane !== "loopback") needRoot(this);
-      cluster = new LocalCluster("replicas", plane === "rootless" ? NOBODY : undefined);
+      cluster = new LocalCluster("replicas", uid);
       await cluster.skein("up", "--detach", "--managers=1", "--workers=2", `--plane=${plane}`);
       port = await findFreePort();
       url = `127.0.0.1:${port}`;

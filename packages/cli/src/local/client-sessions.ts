@@ -1,10 +1,13 @@
 /** Finds the command that has opened a connection from this machine. It reads /proc. */
+import { accessSync, constants } from "node:fs";
 import type { Socket } from "node:net";
 import { parseTcpTable, type TcpRow } from "@skein/common/proc-net";
 import { readProcLines } from "@skein/common/system/process/proc-file";
 import { listPids, readProcessStat } from "@skein/common/system/process/process-stat";
 import { listSocketInodes } from "@skein/common/system/process/socket-owner";
 
+/** The flag of a process from the start of its exit on (linux/sched.h). */
+const PF_EXITING = 0x4;
 /** A reused pid could make a process its own ancestor. */
 const ANCESTORS_MAX = 64;
 /** Java connects to IPv4 addresses from IPv6 sockets. A table that changes may skip a row. */
@@ -17,7 +20,10 @@ export type ClientEnds = Pick<
   "localAddress" | "localPort" | "remoteAddress" | "remotePort"
 >;
 
-/** The pid of a command's first process, `other`, or `unknown` if the client has closed already. */
+/**
+ * The pid of a command's first process, or `other`. It is `unknown` if the client has closed
+ * already, or if a command has a process whose sockets cannot be listed.
+ */
 export type ClientOwner = number | "other" | "unknown";
 
 export class ClientSessions {
@@ -27,13 +33,20 @@ export class ClientSessions {
   /** A command has the processes of its leader's session, and all their descendants. */
   findOwners(clients: readonly ClientEnds[], leaders: ReadonlySet<number>): readonly ClientOwner[] {
     // A client that closes between the two reads must be missing from the second.
-    const owners = this.#indexSockets(leaders);
+    const owners = new Map<number, number>();
+    let unlisted: ClientOwner = "other";
+    for (const [pid, leader] of this.#listMembers(leaders)) {
+      const inodes = listSocketInodes(pid);
+      for (const inode of inodes) owners.set(inode, leader);
+      if (inodes.length === 0 && hidesSockets(pid)) unlisted = "unknown";
+    }
     return findClientInodes(clients).map((inode) =>
-      inode === undefined ? "unknown" : (owners.get(inode) ?? "other"),
+      inode === undefined ? "unknown" : (owners.get(inode) ?? unlisted),
     );
   }
 
-  #indexSockets(leaders: ReadonlySet<number>): ReadonlyMap<number, number> {
+  /** Pairs each process of a command with its leader. */
+  #listMembers(leaders: ReadonlySet<number>): readonly (readonly [number, number])[] {
     const known = this.#processes;
     this.#processes = new Map();
     for (const pid of listPids()) {
@@ -41,13 +54,10 @@ export class ClientSessions {
       if (stat !== undefined) this.#processes.set(pid, stat);
     }
 
-    const owners = new Map<number, number>();
-    for (const pid of this.#processes.keys()) {
+    return [...this.#processes.keys()].flatMap((pid) => {
       const leader = this.#findLeader(pid, leaders);
-      if (leader === undefined) continue;
-      for (const inode of listSocketInodes(pid)) owners.set(inode, leader);
-    }
-    return owners;
+      return leader === undefined ? [] : [[pid, leader] as const];
+    });
   }
 
   #findLeader(first: number, leaders: ReadonlySet<number>): number | undefined {
@@ -60,6 +70,17 @@ export class ClientSessions {
       pid = stat.parent;
     }
     return undefined;
+  }
+}
+
+/** True for a process of another user, as under `sudo`. One that is exiting looks the same. */
+function hidesSockets(pid: number): boolean {
+  try {
+    accessSync(`/proc/${pid}/fd`, constants.R_OK);
+    return false;
+  } catch {
+    const stat = readProcessStat(pid);
+    return stat !== undefined && (stat.flags & PF_EXITING) === 0;
   }
 }
 
