@@ -3,7 +3,11 @@ import { expect } from "chai";
 import * as fc from "fast-check";
 import { REPLICA_NUMBERS_MAX, ReplicaNumbers } from "./replica-numbers.ts";
 
-function assign(numbers: ReplicaNumbers, replica: string, isRunning = (_: string) => true): string {
+function assign(
+  numbers: ReplicaNumbers,
+  replica: string,
+  isRunning: (name: string) => boolean = () => true,
+): string {
   const endpoint = numbers.assign(replica, 80, isRunning);
   return endpoint === undefined ? "none" : `${endpoint.host}:${endpoint.port}`;
 }
