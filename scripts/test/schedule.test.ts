@@ -61,6 +61,20 @@ describe("the schedule of test jobs", () => {
     }
   });
 
+  it("runs the quick tier's jobs in every lane, also on one network", async () => {
+    const all = [..."abcde"].map(
+      (name): Job => ({ name, files: [], suite: { name, tier: "quick" } }),
+    );
+    const running = new Set<Job>();
+    let most = 0;
+    await runInLanes(all, { lanes: 2, networkLanes: 1 }, async (one) => {
+      most = Math.max(most, running.add(one).size);
+      await setImmediate();
+      running.delete(one);
+    });
+    expect(most).to.equal(3);
+  });
+
   it("runs an exclusive job when all others have ended", async () => {
     const exclusive: Job = { ...job("x"), suite: { ...job("x").suite, exclusive: true } };
     const events: string[] = [];

@@ -9,9 +9,9 @@ export interface Shard {
 }
 
 export interface Lanes {
-  /** Besides these, one lane runs only background jobs. */
+  /** Besides these, one lane runs only jobs that need no network to themselves. */
   readonly lanes: number;
-  /** How many of `lanes` may run jobs that use the network. */
+  /** How many of `lanes` may run jobs that need a network to themselves. */
   readonly networkLanes: number;
 }
 
@@ -37,21 +37,26 @@ export function selectShard(
   });
 }
 
-/** Runs the jobs in their order. A lane takes background jobs once it has no others left. */
+/** Runs the jobs in their order. A network lane takes other jobs once it has none of its own. */
 export async function runInLanes(
   jobs: readonly Job[],
   { lanes, networkLanes }: Lanes,
   run: (job: Job) => Promise<void>,
 ): Promise<void> {
   const shared = jobs.filter(({ suite }) => !suite.exclusive);
-  const network = shared.filter(({ suite }) => !suite.background);
-  const background = shared.filter(({ suite }) => suite.background);
+  const network = shared.filter(needsOwnNetwork);
+  const others = shared.filter((job) => !needsOwnNetwork(job));
   async function drain(_: unknown, lane: number): Promise<void> {
-    const next = () => (lane < networkLanes ? network.shift() : undefined) ?? background.shift();
+    const next = () => (lane < networkLanes ? network.shift() : undefined) ?? others.shift();
     for (let job = next(); job !== undefined; job = next()) await run(job);
   }
   await Promise.all(Array.from({ length: lanes + 1 }, drain));
   for (const job of jobs.filter(({ suite }) => suite.exclusive)) await run(job);
+}
+
+/** The quick tier starts no cluster, and its ports are the kernel's choice or derived from a pid. */
+function needsOwnNetwork({ suite }: Job): boolean {
+  return suite.background !== true && suite.tier !== "quick";
 }
 
 function estimateSeconds(job: Job, times: StoredTimes): number {
