@@ -35,7 +35,10 @@ export class Experiment {
       ["a killed machine takes its tasks along; they run elsewhere", () => this.#killMachine()],
       ["every manager is killed at once and nothing acknowledged is lost", () => this.#killAll()],
       ["the clusters' processes are gone after down", () => this.#down()],
-      ["the library's example passes in both languages", () => runLibraryExample(this.#stranger)],
+      [
+        "the library's example has valid types, and passes",
+        () => runLibraryExample(this.#stranger),
+      ],
     ];
   }
 
