@@ -122,6 +122,8 @@ const FULL: readonly Definition[] = [
     ...SMALL,
     repeatsAsRoot: true,
     mocha: ["packages/common/src/system/**/*.test.ts", "packages/worker/src/**/*.test.ts"],
+    // These are slow, and run the same code for every user.
+    except: ["packages/common/src/system/link/**", "packages/worker/src/dataplane/http/**"],
     needs: ["root"],
   },
   { name: "integration", ...REAL, mocha: ["test/integration/*.test.ts"] },
