@@ -54,7 +54,7 @@ export async function runInLanes(
   for (const job of jobs.filter(({ suite }) => suite.exclusive)) await run(job);
 }
 
-/** The quick tier starts no cluster, and its ports are the kernel's choice or derived from a pid. */
+/** The quick tier starts no cluster, and takes its ports from the kernel or from a pid. */
 function needsOwnNetwork({ suite }: Job): boolean {
   return suite.background !== true && suite.tier !== "quick";
 }
