@@ -62,7 +62,7 @@ for (const plane of selectRows({ full: ["loopback"], long: ["kernel", "rootless"
     };
     const runSteered = async (steering: Steering, replica: string, command: string) => {
       const steered = steering.beginRun(replica);
-      const child = spawn(command, { shell: true, detached: true, cwd: "/", uid });
+      const child = spawn(command, { shell: true, detached: true, cwd: "/", uid, gid: uid });
       steered.started(child.pid);
       const [out] = await Promise.all([text(child.stdout), once(child, "close")]);
       return { out, outcome: await steered.end() };

@@ -1,8 +1,7 @@
 /** Finds the command that has opened a connection from this machine. It reads /proc. */
-import { accessSync, constants } from "node:fs";
 import type { Socket } from "node:net";
 import { parseTcpTable, type TcpRow } from "@skein/common/proc-net";
-import { readProcLines } from "@skein/common/system/process/proc-file";
+import { readProcLines, readProcLink } from "@skein/common/system/process/proc-file";
 import { listPids, readProcessStat } from "@skein/common/system/process/process-stat";
 import { listSocketInodes } from "@skein/common/system/process/socket-owner";
 
@@ -73,15 +72,12 @@ export class ClientSessions {
   }
 }
 
-/** True for a process of another user, as under `sudo`. One that is exiting looks the same. */
+/** True for a process of another user or group, as under `sudo`. An exiting one looks the same. */
 function hidesSockets(pid: number): boolean {
-  try {
-    accessSync(`/proc/${pid}/fd`, constants.R_OK);
-    return false;
-  } catch {
-    const stat = readProcessStat(pid);
-    return stat !== undefined && (stat.flags & PF_EXITING) === 0;
-  }
+  // This link needs the same permission as those of the descriptors.
+  if (readProcLink(`/proc/${pid}/root`) !== "") return false;
+  const stat = readProcessStat(pid);
+  return stat !== undefined && (stat.flags & PF_EXITING) === 0;
 }
 
 /** The inode of the socket at the other end of each connection, if a process still has it. */
