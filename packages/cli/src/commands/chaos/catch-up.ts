@@ -6,6 +6,8 @@ import { listAwaitedIds, mergeWriteChecks, type WriteCheck } from "./comparison.
 const QUIET_MS = 1000;
 /** Replicas that disagree may first have to notice that one of them is no longer the primary. */
 const RESYNC_MS = 15_000;
+/** The writes that were just aborted can make a list uncertain, so it is repeated this long. */
+const ASTRAY_MS = 5000;
 
 export interface CatchUp {
   /** The latest result. */
@@ -45,7 +47,7 @@ export function shouldListAgain(catchUp: CatchUp): boolean {
   }
   if (check.lost.length > 0) return quietMs < QUIET_MS;
   // A list that went astray may reach its replica the next time.
-  return check.unchecked.length > catchUp.standbys && elapsedMs < QUIET_MS;
+  return check.unchecked.length > catchUp.standbys && elapsedMs < ASTRAY_MS;
 }
 
 function hasDisagreement({ lacking, error }: WriteCheck): boolean {

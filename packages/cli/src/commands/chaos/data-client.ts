@@ -14,6 +14,8 @@ export interface DataRun {
   readonly output: Result<string, string>;
   /** It used the route's replica and no other, as far as can be seen. */
   readonly isOnRoute: boolean;
+  /** It reached the replica, but a connection of unknown origin may have been its own too. */
+  readonly isUncertain?: boolean;
 }
 
 export interface DataCommand {
@@ -57,7 +59,11 @@ function wrapCommand(command: string, steering: Steering | undefined): DataComma
     const steered = replica === undefined ? undefined : steering?.beginRun(replica);
     const output = await runUserCommand(command, signal, variables, (pid) => steered?.started(pid));
     const outcome = await steered?.end();
-    return { output, isOnRoute: outcome === "whole" || (namesAddress && outcome !== "part") };
+    return {
+      output,
+      isOnRoute: namesAddress || outcome === "whole",
+      isUncertain: outcome === "part",
+    };
   };
   return { namesAddress, run };
 }

@@ -11,6 +11,8 @@ import { type ChaosCluster, fetchChaosView } from "./view.ts";
 
 /** The launcher learns of a task a moment after the managers. */
 const ADDRESS_TIMEOUT_MS = 3000;
+/** Another client can make one run uncertain. If all are, the command itself leaves its replica. */
+const UNCERTAIN_TRIES = 3;
 
 type Attempt = (route: Route) => Promise<DataRun>;
 
@@ -72,7 +74,7 @@ export async function findEntry(
     // Most commands work on any replica, so one run is enough.
     for (const routes of [entry.replicas.slice(0, 1), entry.replicas.slice(1)]) {
       const own = await Promise.all(routes.map(attempt));
-      if (own.some(({ output, isOnRoute }) => output.ok && isOnRoute)) return ok(entry);
+      if (own.some((run) => run.output.ok && (run.isOnRoute || run.isUncertain))) return ok(entry);
       runs.push(...own);
       if (own.some(({ output }) => output.ok)) break;
     }
@@ -94,5 +96,9 @@ export const NO_ROUTE: Route = { replica: undefined, address: undefined };
 export async function usesPrintedUrl({ replicas }: Entry, attempt: Attempt): Promise<boolean> {
   const [first, second] = replicas;
   if (!first || !second) return true;
-  return (await attempt({ replica: first.replica, address: second.address })).isOnRoute;
+  for (let tries = 0; tries < UNCERTAIN_TRIES; tries += 1) {
+    const run = await attempt({ replica: first.replica, address: second.address });
+    if (!run.isUncertain) return run.isOnRoute;
+  }
+  return false;
 }

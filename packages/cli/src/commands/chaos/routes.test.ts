@@ -84,6 +84,16 @@ describe("the port that a command uses", () => {
     expect(await findEntry(entries, useAddress("none"))).to.eql(fail("failed at db.1"));
   });
 
+  it("is found although another client makes a run uncertain", async () => {
+    const uncertain = { output: ok(""), isOnRoute: false, isUncertain: true };
+    expect(await findEntry(entries, async () => uncertain)).to.eql(ok(entries[0]));
+    for (const entry of entries) {
+      const runs = [uncertain];
+      const attempt = async (route: Route) => runs.pop() ?? useUrl(entry.service)(route);
+      expect(await usesPrintedUrl(entry, attempt)).to.equal(true);
+    }
+  });
+
   it("is the printed one if the command ignores its address", async () => {
     for (const entry of entries) {
       expect(await usesPrintedUrl(entry, useUrl(entry.service))).to.equal(true);
