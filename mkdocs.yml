@@ -72,6 +72,7 @@ nav:
   - Test failover:
       - guides/run-locally.md
       - guides/chaos.md
+      - guides/replicated-systems.md
       - guides/fault-injection.md
       - guides/local-cluster.md
       - guides/library.md
