@@ -61,11 +61,13 @@ function runPostgres(synchronousCommit: string): Pick<Case, "start" | "chaos"> {
 function runJetStream(): Pick<Case, "start" | "chaos"> {
   const request = "bash nats/request.sh";
   const stream = JSON.stringify({ name: "ids", subjects: ["ids.*"], num_replicas: 3 });
+  // The second call quotes it for the shell.
+  const filter = JSON.stringify(JSON.stringify({ subjects_filter: ">" }));
   return {
     start: `skein deploy -c nats/compose.yml
       ${retry(`${request} 127.0.0.1:14222 '$JS.API.STREAM.CREATE.ids' '${stream}'`)}`,
     chaos: `skein chaos nats --write '${request} $SKEIN_ADDRESS ids.$SKEIN_ID x' \
-      --list '${request} $SKEIN_ADDRESS \\$JS.API.STREAM.INFO.ids "{\\"subjects_filter\\":\\">\\"}"'`,
+      --list '${request} $SKEIN_ADDRESS \\$JS.API.STREAM.INFO.ids ${filter}'`,
   };
 }
 
