@@ -29,6 +29,8 @@ const DEADLINE_MS = 120_000;
 const CHECKOUT = findPackageRoot();
 const PASSPHRASE = "a passphrase for a test";
 const REPLICAS = 2;
+/** It must outlast the restart of a manager, which takes 30 s on an overloaded machine. */
+const GOOD_TRIAL = "75s";
 /** It answers with its version, and with status 500 once the file `$FAULT` exists. */
 const SERVER = `const { FAULT, VERSION, HOST } = process.env;
 require("http").createServer((request, response) => {
@@ -159,7 +161,7 @@ class TrialCluster {
     const addresses = (): string[] => followers.map(({ address }) => address);
     const load = new Load({ port: this.#port, perSecond: 20, addresses });
     const client = handover.commandOn === "leader" ? leader : follower;
-    const command = this.#deploy(client, isGood ? "30s" : "1h");
+    const command = this.#deploy(client, isGood ? GOOD_TRIAL : "1h");
     const version = this.#lastVersion;
     try {
       await this.#handOverOnTrial(leader, follower, handover);
