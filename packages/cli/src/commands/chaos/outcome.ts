@@ -88,8 +88,8 @@ export interface Trial {
   readonly exits: readonly TaskExit[];
   /** When a link was healed. No app can be asked to work without its only database. */
   readonly healedAt?: number | undefined;
-  /** When the faults began to be undone. */
-  readonly undoneAt?: number;
+  /** From when the first fault was in force, until the faults began to be undone. */
+  readonly inForce?: { readonly from: number; readonly to: number } | undefined;
   /** Undefined if the run has no write. */
   readonly writes?: WriteCheck | undefined;
   readonly reads?: readonly Read[] | undefined;

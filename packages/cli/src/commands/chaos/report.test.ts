@@ -12,7 +12,7 @@ import {
   summarizeRun,
 } from "./report.ts";
 import { formatCells, formatStep } from "./rows.ts";
-import { buildResponse, buildTrial, CRASH, STRICT } from "./testing.ts";
+import { buildResponse, buildTrial, CRASH, parseReplicaTraffic, STRICT } from "./testing.ts";
 
 const service = (Name: string, more: ApiServiceSpec = {}): ApiService =>
   ({ Spec: { Name, Mode: { Replicated: { Replicas: 1 } }, ...more } }) as ApiService;
@@ -98,6 +98,13 @@ describe("the report of skein chaos", () => {
       "lost 1 write",
       "lost 1 write",
     ]);
+  });
+
+  it("counts on the cut side only the writes that began and ended while the cut was in force", () => {
+    const traffic = parseReplicaTraffic({ "db.1": "cHcHc", "db.2": "....." });
+    const trial = buildTrial("", { traffic, inForce: { from: 400, to: 2005 } });
+    const lines = formatStep(trial, { faults: [trial.fault], tolerance: STRICT }, "");
+    expect(lines).to.include("  Cut off: db.1 acknowledged 1 of 4 writes");
   });
 
   it("names the flag that changes a verdict", () => {

@@ -134,14 +134,15 @@ function listWriteDetails(writes: WriteCheck): readonly string[] {
   ];
 }
 
-/** Says what each replica on the cut side did with its writes before the heal. */
-function listCutSide({ traffic, undoneAt = Infinity }: Trial): readonly string[] {
-  const writes = traffic.samples.filter(({ isCutOff, isAstray }) => isCutOff && !isAstray);
+/** Says what each replica did with its writes while the cut was in force. */
+function listCutSide({ traffic, inForce }: Trial): readonly string[] {
+  const { from = 0, to = Infinity } = inForce ?? {};
+  const writes = traffic.samples.filter(
+    ({ isCutOff, isAstray, startedAt }) => isCutOff && !isAstray && startedAt >= from,
+  );
   return [...new Set(writes.map(({ replica }) => replica))].sort().map((name) => {
     const own = writes.filter(({ replica }) => replica === name);
-    const taken = own.filter(
-      ({ endedAt = Infinity, error }) => endedAt < undoneAt && !error,
-    ).length;
+    const taken = own.filter(({ endedAt = Infinity, error }) => endedAt < to && !error).length;
     return `Cut off: ${name} acknowledged ${taken} of ${formatCount(own.length, "write")}`;
   });
 }

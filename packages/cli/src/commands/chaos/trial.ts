@@ -55,10 +55,11 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
     const watcher = new RecoveryWatcher(app, samples, slowMs);
     if (ledger) await pollCluster(app, () => false, LEAD_IN_MS);
     const waitToKill = ledger && (() => waitForAcknowledgement(samples));
-    let undoneAt = Infinity;
+    let inForce: Trial["inForce"];
     const outlast = async (): Promise<boolean> => {
+      const from = performance.now();
       const isWorking = await watcher.outlast(round, tasks);
-      undoneAt = performance.now();
+      inForce = { from, to: performance.now() };
       return isWorking;
     };
     const [hasFailedOver, overlaps] = await injectRound(
@@ -81,7 +82,7 @@ export async function runTrial(app: ChaosApp, round: PlannedRound, slowMs: numbe
     const isRecovered = isWorking && (await watcher.awaitReplicas(injected, findSilent));
     const pending = isRecovered ? pendingInFault : watcher.pending;
     const traffic = structuredClone(watcher.readTraffic());
-    return { traffic, isRecovered, hasFailedOver, overlaps, healedAt, undoneAt, pending };
+    return { traffic, isRecovered, hasFailedOver, overlaps, healedAt, inForce, pending };
   });
 
   const reads = ledger?.reads;
