@@ -3,11 +3,14 @@
  * root. The commands for Redis and etcd are read from the guide. `SKEIN_CHAOS_RUNS` is the number
  * of runs of each, and `SKEIN_TEST_VERBOSE=1` prints them and keeps their evidence.
  */
-import { readFileSync, rmSync } from "node:fs";
-import { dirname } from "node:path";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { must } from "@skein/common/assert";
 import { needRoot } from "@skein/common/system/skip.testing";
 import { expect } from "chai";
+import { runDownload } from "../support/download.ts";
 import { COPY_SKEIN, EmulatedHost, HOST_CHECKOUT } from "../support/hosts.ts";
 import { listBlocks } from "../support/manual-blocks.ts";
 
@@ -15,6 +18,9 @@ const RUNS = Number(process.env["SKEIN_CHAOS_RUNS"] ?? 5);
 const IS_VERBOSE = Boolean(process.env["SKEIN_TEST_VERBOSE"]);
 const RUN_MS_MAX = 1_200_000;
 const GUIDE = new URL("../../docs/guides/replicated-systems.md", import.meta.url);
+
+/** Debian 12 has NATS 2.9.10, which loses writes after its leader was cut off. */
+const DOWNLOAD_NATS = fileURLToPath(new URL("download-nats.sh", import.meta.url));
 
 const COPY_SYSTEMS = `cd ${HOST_CHECKOUT}
   cp -R examples/{etcd,redis-sentinel} ~/checkout/examples
@@ -127,15 +133,20 @@ async function checkVerdict(host: EmulatedHost, expected: Case): Promise<void> {
 describe("skein chaos on replicated systems", function () {
   this.timeout(RUN_MS_MAX);
   let host: EmulatedHost | undefined;
+  let nats = "";
   before(function () {
     needRoot(this);
+    nats = mkdtempSync(join(tmpdir(), "skein-nats-"));
+    runDownload(["sh", DOWNLOAD_NATS, nats]);
   });
+  after(() => rmSync(nats, { recursive: true, force: true }));
   afterEach(() => host?.stop());
 
   for (let run = 1; run <= RUNS; run += 1) {
     for (const [title, expected] of Object.entries(CASES)) {
       it(`${title} (run ${run})`, async () => {
         host = await EmulatedHost.start("linux");
+        copyFileSync(join(nats, "usr/sbin/nats-server"), join(host.home, "nats-server"));
         await checkVerdict(host, expected);
       });
     }

@@ -1,5 +1,5 @@
 route() { echo "nats://nats-$1.skein.internal:6222"; }
 
-exec /usr/sbin/nats-server --name "$HOSTNAME" --jetstream --store_dir /data \
+exec nats-server --name "$HOSTNAME" --jetstream --store_dir /data \
   --cluster_name test --cluster nats://0.0.0.0:6222 --no_advertise \
   --routes "$(route 1),$(route 2),$(route 3)"
