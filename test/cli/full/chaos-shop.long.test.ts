@@ -45,8 +45,9 @@ describe("skein chaos on examples/shop", function () {
 
     for (let run = 1; run <= CHAOS_RUNS; run += 1) {
       it(`finds them by one fault, run ${run}`, async () => {
-        const command = `${chaos.trim()} --only kill-task:shop_db --timeout 20s`;
-        expect(await shop.runChaos(command, 1)).to.match(/^kill-task:shop_db .* lost \d+ write/m);
+        // A killed task may be back before the app connects again, and then nothing is lost.
+        const command = `${chaos.trim()} --only kill-node:shop_db --timeout 20s`;
+        expect(await shop.runChaos(command, 1)).to.match(/^kill-node:shop_db .* lost \d+ write/m);
       });
     }
   });

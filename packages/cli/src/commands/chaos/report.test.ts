@@ -100,7 +100,7 @@ describe("the report of skein chaos", () => {
     ]);
   });
 
-  it("counts on the cut side only the writes that began and ended while the cut was in force", () => {
+  it("counts on the cut side only the writes that began and ended during the cut", () => {
     const traffic = parseReplicaTraffic({ "db.1": "cHcHc", "db.2": "....." });
     const trial = buildTrial("", { traffic, inForce: { from: 400, to: 2005 } });
     const lines = formatStep(trial, { faults: [trial.fault], tolerance: STRICT }, "");
