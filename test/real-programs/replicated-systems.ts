@@ -19,7 +19,7 @@ const IS_VERBOSE = Boolean(process.env["SKEIN_TEST_VERBOSE"]);
 const RUN_MS_MAX = 1_200_000;
 const GUIDE = new URL("../../docs/guides/replicated-systems.md", import.meta.url);
 
-/** Debian 12 has NATS 2.9.10, which loses writes after its leader was cut off. */
+/** Debian 12 has NATS 2.9.10, which has lost writes in this test. */
 const DOWNLOAD_NATS = fileURLToPath(new URL("download-nats.sh", import.meta.url));
 
 const COPY_SYSTEMS = `cd ${HOST_CHECKOUT}
