@@ -28,6 +28,10 @@ export async function watchDirectory(
   first: () => Promise<void>,
   act: () => Promise<void>,
 ): Promise<never> {
+  // Node.js drops a caught signal with its last listener, as when a rollout's wait ends just then.
+  for (const signal of ["SIGINT", "SIGTERM"] as const)
+    process.once(signal, () => process.kill(process.pid, signal));
+
   let done = watched.stamp ?? readWatchStamp(watched);
   let seen = done;
   await first();
