@@ -57,7 +57,7 @@ describe("skein chaos and the app's data", function () {
     const { url } = await runNotes("keeps");
     const flags = [
       `--write=curl -fsS -X POST "${url}$SKEIN_ID"`,
-      `--list=echo; curl -fsS ${url} | sed 's/.*/  & \\r/'`,
+      `--list=echo; ids=$(curl -fsS ${url}) && echo "$ids" | sed 's/.*/  & \\r/'`,
     ];
     for (const _run of [1, 2]) {
       const output = await cluster.skein("chaos", "keeps", "--only=kill-task", ...flags);
