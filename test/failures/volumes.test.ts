@@ -345,7 +345,7 @@ describe("a service with a local volume", function volumes() {
 
   it("warns of a second replica on its directory", async () => {
     const { err } = await cluster().attempt("scale", "--detach", "db=2");
-    expect(err).to.contain("write to volume dbdata at once");
+    expect(err).to.contain("volume dbdata. Replicas that run on one node write to it at once");
   });
 
   it("runs a command in its second replica while the first waits for its node", async () => {
