@@ -1,7 +1,7 @@
 /**
  * Draws the requests of a period as SVG, with a lane for each replica. Pure.
  *
- * No outcome is told by its colour alone. A success stands above the lane's line, and is as high as
+ * No outcome shows by its colour alone. A success stands above the lane's line, and is as high as
  * it was slow. A failure hangs below it. The colours are from Okabe and Ito's palette.
  */
 import { formatCount, formatNumber } from "@skein/dashboard/model/format";

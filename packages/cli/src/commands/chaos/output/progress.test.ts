@@ -61,7 +61,7 @@ describe("the progress of a chaos run", () => {
     });
   }
 
-  it("redraws one line on a terminal, counts each round anew, and leaves nothing", () => {
+  it("redraws one line on a terminal, counts each round from zero, and leaves nothing", () => {
     const { written, progress } = start(true, false);
     progress.watch([{ startedAt: 0, error: "500" }]);
     progress.beginRound(2, 2);
